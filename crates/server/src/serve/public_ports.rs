@@ -33,7 +33,9 @@ pub(super) struct PublicPortTask {
     pub(super) frontend: Weak<Frontend>,
     pub(super) opener: ClientPortOpener,
     pub(super) tls: watch::Receiver<Arc<ServerConfig>>,
+    /// The certificates from the state that this server's TLS connections use.
     pub(super) replicated: Arc<ReplicatedCertificates>,
+    /// Routes of the HTTPS port.
     pub(super) router: Router,
     pub(super) settings: AcmeConfigSection,
     pub(super) client_port: u16,
@@ -48,13 +50,22 @@ struct Installed {
     certificate: Option<PublicCertificate>,
     https: Option<OpenPort>,
     http: Option<OpenPort>,
-    error: String,
+    last_logged_error: String,
+}
+
+#[derive(Clone, Copy)]
+enum PortKind {
+    Https,
+    /// Plain HTTP, for challenges and redirects.
+    Redirect,
 }
 
 /// An open public port. Dropping it closes the port.
 struct OpenPort {
     /// The requested port number. A listen setting may override it.
     number: u16,
+    /// Each port has a channel of its own, so that it can close while the server keeps running.
+    /// The task forwards the server's phase to it.
     phase: watch::Sender<ShutdownPhase>,
 }
 
@@ -75,6 +86,7 @@ impl PublicPortTask {
                     self.open_ports(&frontend, stored.acme.is_some(), &mut installed)
                         .await;
                 }
+                // A shutdown has begun, or the state cannot be read: leave everything as it is.
                 _ => {}
             }
             drop(frontend);
@@ -85,26 +97,33 @@ impl PublicPortTask {
         }
     }
 
-    /// Puts the ACME certificate and this server's renewals into use, and saves the certificate
-    /// files. Whatever fails is tried again at the next tick.
-    async fn install(&self, frontend: &Frontend, stored: &Certificates, installed: &mut Installed) {
+    /// Puts the stored ACME certificate into use, or removes the old one if the state has none.
+    fn install_acme(&self, frontend: &Frontend, stored: &Certificates, installed: &mut Installed) {
         let certificate = stored
             .acme
             .as_ref()
             .and_then(|acme| acme.certificate.as_ref());
-        if certificate != installed.certificate.as_ref() {
-            // The cluster secret may arrive after the certificate.
-            let parsed = certificate.and_then(|certificate| {
-                let keys = frontend.service.certificates().acme_keys().ok()?;
-                let key = keys.open(&certificate.key)?;
-                AcmeCertificate::parse(&certificate.host, &certificate.chain, &key).ok()
-            });
-            // Install the parsed certificate, or remove the old one if the state has none.
-            if parsed.is_some() || certificate.is_none() {
-                self.replicated.set_acme(parsed);
-                installed.certificate = certificate.cloned();
-            }
+        if certificate == installed.certificate.as_ref() {
+            return;
         }
+        let parsed = certificate.and_then(|certificate| {
+            let keys = frontend.service.certificates().acme_keys().ok()?;
+            let key = keys.open(&certificate.key)?;
+            AcmeCertificate::parse(&certificate.host, &certificate.chain, &key).ok()
+        });
+        // The cluster secret that decrypts the key may arrive after the certificate. Keep the old
+        // certificate, and try again at the next tick.
+        if certificate.is_some() && parsed.is_none() {
+            return;
+        }
+        self.replicated.set_acme(parsed);
+        installed.certificate = certificate.cloned();
+    }
+
+    /// Puts the ACME certificate and this server's renewals into use, and saves the certificate
+    /// files. Whatever fails is tried again at the next tick.
+    async fn install(&self, frontend: &Frontend, stored: &Certificates, installed: &mut Installed) {
+        self.install_acme(frontend, stored, installed);
         if stored.version == installed.version {
             return;
         }
@@ -120,6 +139,7 @@ impl PublicPortTask {
         match frontend.threads.run_in_pool(save).await {
             Ok(Ok(())) => installed.version = stored.version,
             Ok(Err(error)) => installed.report(error.to_string()),
+            // The pool has shut down, or the task has panicked.
             Err(_) => {}
         }
     }
@@ -143,6 +163,7 @@ impl PublicPortTask {
         let uses_client_port =
             self.settings.https_listen.is_none() && https_port == Some(self.client_port);
         let https_port = if uses_client_port { None } else { https_port };
+        // Close the ports that are no longer wanted, by dropping them.
         installed
             .https
             .take_if(|open| Some(open.number) != https_port);
@@ -154,7 +175,7 @@ impl PublicPortTask {
         let mut record_error = |error: anyhow::Error| errors.push(format!("{error:#}"));
         if let (Some(number), None) = (https_port, &installed.https) {
             let protocol = PortProtocolConfig::http(self.router.clone());
-            let opened = self.open("https", &self.settings.https_listen, number, protocol);
+            let opened = self.open(PortKind::Https, number, protocol);
             installed.https = opened.await.map_err(&mut record_error).ok();
         }
         if is_acme_enabled && installed.http.is_none() {
@@ -162,7 +183,7 @@ impl PublicPortTask {
                 without_tls: PlaintextConnectionPolicy::Served,
                 ..PortProtocolConfig::http(routes::redirect_router(frontend))
             };
-            let opened = self.open("redirect", &self.settings.http_listen, 80, protocol);
+            let opened = self.open(PortKind::Redirect, 80, protocol);
             installed.http = opened.await.map_err(record_error).ok();
         }
         let error = errors.join("; ");
@@ -176,17 +197,16 @@ impl PublicPortTask {
         });
     }
 
+    /// Listens on the address in the port's setting, or else on port `number` of all interfaces.
     async fn open(
         &self,
-        name: &'static str,
-        listen_address: &Option<String>,
+        kind: PortKind,
         number: u16,
         protocol: PortProtocolConfig,
     ) -> anyhow::Result<OpenPort> {
-        let setting = if name == "https" {
-            "acme.https_listen"
-        } else {
-            "acme.http_listen"
+        let (name, setting, listen_address) = match kind {
+            PortKind::Https => ("https", "acme.https_listen", &self.settings.https_listen),
+            PortKind::Redirect => ("redirect", "acme.http_listen", &self.settings.http_listen),
         };
         let network = &*self.opener.network;
         let address = listen_address
@@ -199,6 +219,7 @@ impl PublicPortTask {
             phase: phase_receiver,
             ..self.opener.clone()
         };
+        // Detach the task. It ends through its phase channel.
         drop(opener.serve(name, listener, self.tls.clone(), protocol));
         Ok(OpenPort { number, phase })
     }
@@ -207,9 +228,9 @@ impl PublicPortTask {
 impl Installed {
     /// Logs an error, unless it is the same as the last one.
     fn report(&mut self, error: String) {
-        if error != self.error {
+        if error != self.last_logged_error {
             warn!(event = "certificates_failed", "{error}");
-            self.error = error;
+            self.last_logged_error = error;
         }
     }
 }

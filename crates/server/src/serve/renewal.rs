@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use quorid_directory::{Certificates, Time};
+use quorid_directory::{Certificates, Renewals, Time};
 use quorid_frontend::{Frontend, certificates::send_warnings};
 use quorid_net::tls::issuance_of;
 use quorid_outbound::acme;
@@ -28,6 +28,7 @@ pub(super) async fn run(frontend: Weak<Frontend>) {
     tokio::join!(order_certificates(&frontend), warn_of_expiries(&frontend));
 }
 
+/// While this server leads, retires obsolete renewals, and orders the ACME certificate when due.
 async fn order_certificates(frontend: &Weak<Frontend>) {
     let mut compared_ids = BTreeSet::new();
     while let Some(frontend) = frontend.upgrade() {
@@ -46,8 +47,11 @@ async fn order_certificates(frontend: &Weak<Frontend>) {
 }
 
 /// Drops the renewals of servers that were removed, or replaced under the same name. That revokes
-/// them. `compared_ids` has the ids of the members whose certificates were compared with their
-/// renewals.
+/// them.
+///
+/// A replacement is recognized by comparing the certificate that it uses with the renewals stored
+/// under its name. That takes a request, so each member id is compared only once, and then added to
+/// `compared_ids`.
 async fn retire_renewals(
     frontend: &Frontend,
     stored: &Certificates,
@@ -61,24 +65,12 @@ async fn retire_renewals(
             retired.push(renewals);
             continue;
         };
-        // Ask each member once for the certificate that it uses. If it does not answer, the next
-        // tick asks again.
+        // If a member does not answer, the next tick asks again.
         if !compared_ids.contains(&member.id)
-            && let Ok(all) = frontend.all_servers().await
-            && let Some(server) = all
-                .members
-                .iter()
-                .find(|other| other.member.id == member.id)
-            && let Ok(report) = &server.status_report
-            && let Some(current) = report.site.certificates.first()
+            && let Some(certificate) = certificate_in_use(frontend, member.id).await
         {
             newly_compared_ids.push(member.id);
-            let issued_at = |der: &Vec<u8>| {
-                issuance_of(&der.as_slice().into()).map(|issuance| issuance.issued_at)
-            };
-            // A certificate that is newer than the renewals belongs to a replacement.
-            let renewals_issued_at = renewals.certificates.first().and_then(issued_at);
-            if renewals_issued_at < issued_at(&current.certificate) {
+            if belongs_to_replacement(&certificate, renewals) {
                 retired.push(renewals);
             }
         }
@@ -98,7 +90,25 @@ async fn retire_renewals(
     }
 }
 
-/// Waits until each server that answers has opened its ports, or failed to.
+/// Asks a member for its current certificate, in DER; `None` if it does not answer.
+async fn certificate_in_use(frontend: &Frontend, id: u64) -> Option<Vec<u8>> {
+    let all = frontend.all_servers().await.ok()?;
+    let server = all.members.iter().find(|server| server.member.id == id)?;
+    let report = server.status_report.as_ref().ok()?;
+    Some(report.site.certificates.first()?.certificate.clone())
+}
+
+/// Whether a certificate was issued after the renewals. A renewal counts as issued with its
+/// original, so a server that merely uses one is no replacement. An unknown time of issue counts as
+/// the earliest.
+fn belongs_to_replacement(certificate: &[u8], renewals: &Renewals) -> bool {
+    let issued_at = |der: &[u8]| issuance_of(&der.into()).map(|issuance| issuance.issued_at);
+    let first_renewal = renewals.certificates.first().map(Vec::as_slice);
+    issued_at(certificate) > first_renewal.and_then(issued_at)
+}
+
+/// Waits until each server that answers has opened its ports or failed to, for at most
+/// [`PORTS_TIMEOUT`].
 async fn wait_for_ports(frontend: &Frontend) {
     let deadline = Instant::now() + PORTS_TIMEOUT;
     while Instant::now() < deadline
@@ -118,7 +128,8 @@ async fn warn_of_expiries(frontend: &Weak<Frontend>) {
         let now = frontend.clock.now();
         // The first check comes one interval after the start. `abs_diff` also triggers one if the
         // clock was set back.
-        if last_check.get_or_insert(now).0.abs_diff(now.0) >= WARNINGS_EVERY_MS {
+        let since = *last_check.get_or_insert(now);
+        if since.0.abs_diff(now.0) >= WARNINGS_EVERY_MS {
             last_check = Some(now);
             if let Err(error) = Box::pin(send_warnings(&frontend)).await {
                 warn!(event = "mail_failed", %error, "cannot send expiry warnings: {error}");

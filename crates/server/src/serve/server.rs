@@ -72,9 +72,11 @@ pub struct RunningServer {
     node: RaftNode,
     service: Arc<DirectoryService>,
     phase: watch::Sender<ShutdownPhase>,
+    /// Task that serves the client port.
     clients: JoinHandle<()>,
-    /// Tasks that serve the LDAP ports and the port for reverse proxies.
+    /// Tasks that serve the LDAP ports, the port for reverse proxies, and the ports for ACME.
     other_ports: Vec<JoinHandle<()>>,
+    /// Task that serves the port for other servers.
     peers: JoinHandle<()>,
     /// The peer port closes last, because running requests need the other servers.
     peer_phase: watch::Sender<ShutdownPhase>,
@@ -159,12 +161,13 @@ impl RunningServer {
             Arc::clone(&entropy),
         );
         let mailer = Arc::new(mailer.context("cannot send email")?);
+
         // Serve the peer port and the client port before the node starts: it needs the peer port to
         // join, and clients are told that the server is starting.
         let (phase, phase_receiver) = watch::channel(ShutdownPhase::Serving);
         let client_router = LateRouter::default();
         let connections_max = usize::try_from(config.connections_max)?;
-        let peers = ListeningPortConfig {
+        let peer_config = ListeningPortConfig {
             challenges: None,
             name: "peer",
             listener: peer_listener,
@@ -181,10 +184,11 @@ impl RunningServer {
             refused: None,
         };
         let (peer_phase, peer_phase_receiver) = watch::channel(ShutdownPhase::Serving);
-        let peers = tokio::spawn(ports::serve(peers, peer_phase_receiver));
+        let peers = tokio::spawn(ports::serve(peer_config, peer_phase_receiver));
+        // ACME challenges are answered by the service, which is put here once it has started.
         let challenge_service = Arc::new(OnceLock::new());
         let challenges = challenge_lookup(Arc::clone(&challenge_service));
-        let ports = ClientPortOpener {
+        let opener = ClientPortOpener {
             // CAs send TLS-ALPN-01 challenges only to port 443.
             challenges: (client_port.port() == 443).then(|| Arc::clone(&challenges)),
             network: Arc::clone(&network),
@@ -197,7 +201,7 @@ impl RunningServer {
             phase: phase_receiver.clone(),
         };
         let protocol = PortProtocolConfig::http(client_router.router(starting.is_empty()));
-        let clients = ports.serve(
+        let clients = opener.serve(
             "client",
             client_listener,
             tls.server_config_clients(),
@@ -246,6 +250,7 @@ impl RunningServer {
             migrated = service.cluster().wait_migrated() => migrated?,
             fault = node.fatal() => return Err(fault.into()),
         }
+
         // Start the background jobs, and then the interfaces.
         challenge_service.get_or_init(|| Arc::downgrade(&service));
         service.count_follower_attempts();
@@ -289,34 +294,14 @@ impl RunningServer {
         });
         frontend.serve_status_requests();
         let backups = ScheduledBackups::start(&node, &frontend, &config);
-        let weak_frontend = Arc::downgrade(&frontend);
-        let notices = email::notices::run(
-            Arc::downgrade(&frontend.service),
-            Arc::clone(&frontend.mailer),
-            Box::new(move |path| Some(weak_frontend.upgrade()?.emailed_page(path))),
-            node.written(),
-        );
-        threads.spawn(notices);
-        let weak_frontend = Arc::downgrade(&frontend);
-        let invitations = InvitationSender {
-            service: Arc::downgrade(&frontend.service),
-            mailer: Arc::clone(&frontend.mailer),
-            url: Box::new(move |code| Some(weak_frontend.upgrade()?.emailed_link(code))),
-        };
-        threads.spawn(invitations.run());
-        let weak_frontend = Arc::downgrade(&frontend);
-        let group_emails = email::groups::GroupEmailSender {
-            service: Arc::downgrade(&frontend.service),
-            mailer: Arc::clone(&frontend.mailer),
-            url: Box::new(move |path| Some(weak_frontend.upgrade()?.emailed_page(path))),
-        };
-        threads.spawn(group_emails.run());
+        spawn_email_senders(&node, &frontend);
         let service = &frontend.service;
         service
             .sources()
             .set_client(Box::new(source_client.clone()));
         let sources = super::sources::run(Arc::downgrade(&frontend), source_client);
         let sources = threads.spawn(sources);
+
         let api = quorid_grpc::router(&frontend);
         let web = Arc::new(Web::new(
             Arc::clone(&frontend),
@@ -331,19 +316,19 @@ impl RunningServer {
         let mut other_ports = match &config.ldap {
             Some(settings) => {
                 let tls = tls.server_config_ldap();
-                ports.open_ldap(settings, &tls, &frontend).await?
+                opener.open_ldap(settings, &tls, &frontend).await?
             }
             None => Vec::new(),
         };
         if let Some(settings) = config.http.clone() {
             let router = routes::public_router(&frontend, &web);
-            other_ports.push(ports.open_http(settings, router).await?);
+            other_ports.push(opener.open_http(settings, router).await?);
         }
         let public_ports = PublicPortTask {
             frontend: Arc::downgrade(&frontend),
             opener: ClientPortOpener {
                 challenges: Some(challenges),
-                ..ports
+                ..opener
             },
             tls: tls.server_config_browsers(),
             replicated: tls.replicated(),
@@ -353,6 +338,7 @@ impl RunningServer {
             data_dir: config.data_dir.clone(),
         };
         other_ports.push(threads.spawn(public_ports.run()));
+
         let renewal = threads.spawn(renewal::run(Arc::downgrade(&frontend)));
         let cluster = node.cluster();
         let service = Arc::clone(&frontend.service);
@@ -420,9 +406,9 @@ impl RunningServer {
         }
     }
 
-    /// Stops the server: refuses new connections, hands over leadership, archives the rest of the
-    /// log, writes a last checkpoint, and then closes the connections. So clients are still
-    /// connected when the new leader is announced to them.
+    /// Stops the server: refuses new connections, hands over leadership, closes the connections,
+    /// archives the rest of the log, and writes a last checkpoint. The handover comes early, so
+    /// that clients are still connected when the new leader is announced to them.
     pub async fn stop(mut self) -> anyhow::Result<()> {
         if self.config.shutdown_delay_ms > 0 {
             self.phase.send_replace(ShutdownPhase::Announced);
@@ -452,6 +438,8 @@ impl RunningServer {
         self.peers.abort();
         // The port for other servers is free once its task has ended.
         drop((&mut self.peers).await);
+        // The node has shut down, so requests that were still running fail now. Give their clients
+        // a moment to receive the errors.
         if !closed_in_time && timeout(FAILING_TIMEOUT, ports_closed).await.is_err() {
             info!(
                 event = "stopping",
@@ -467,6 +455,34 @@ impl RunningServer {
         info!(event = "stopped", "stopped");
         Ok(())
     }
+}
+
+/// Starts the tasks that send notices about accounts, invitations, and emails about groups.
+fn spawn_email_senders(node: &RaftNode, frontend: &Arc<Frontend>) {
+    let weak_frontend = Arc::downgrade(frontend);
+    let notices = email::notices::run(
+        Arc::downgrade(&frontend.service),
+        Arc::clone(&frontend.mailer),
+        Box::new(move |path| Some(weak_frontend.upgrade()?.emailed_page(path))),
+        node.written(),
+    );
+    frontend.threads.spawn(notices);
+
+    let weak_frontend = Arc::downgrade(frontend);
+    let invitations = InvitationSender {
+        service: Arc::downgrade(&frontend.service),
+        mailer: Arc::clone(&frontend.mailer),
+        url: Box::new(move |code| Some(weak_frontend.upgrade()?.emailed_link(code))),
+    };
+    frontend.threads.spawn(invitations.run());
+
+    let weak_frontend = Arc::downgrade(frontend);
+    let group_emails = email::groups::GroupEmailSender {
+        service: Arc::downgrade(&frontend.service),
+        mailer: Arc::clone(&frontend.mailer),
+        url: Box::new(move |path| Some(weak_frontend.upgrade()?.emailed_page(path))),
+    };
+    frontend.threads.spawn(group_emails.run());
 }
 
 /// Answers ACME challenges from the state, once the service exists.

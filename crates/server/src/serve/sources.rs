@@ -26,12 +26,25 @@ const TICK: Duration = Duration::from_secs(1);
 /// Pause after a sync whose result could not be stored, and which therefore stays due.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
+/// How a sync has ended.
+#[derive(PartialEq, Eq)]
+enum Outcome {
+    /// Its result is stored, whether that is a success or a failure.
+    Stored,
+    /// It was stopped on purpose, and has no result. If the source is still due, this leader or the
+    /// next one starts again without a pause.
+    Abandoned,
+    /// It produced no result, or the result could not be stored.
+    NotStored,
+}
+
 /// Runs until the server stops.
 pub(super) async fn run(frontend: Weak<Frontend>, client: Client) {
     // Dropping the set ends all syncs.
     let mut tasks = JoinSet::new();
     let mut running = HashMap::<String, AbortHandle>::new();
     while let Some(frontend) = frontend.upgrade() {
+        // Forget the finished tasks, so that their sources can be synced again.
         while tasks.try_join_next().is_some() {}
         running.retain(|_, task| !task.is_finished());
         for source in due_sources(&frontend) {
@@ -41,9 +54,10 @@ pub(super) async fn run(frontend: Weak<Frontend>, client: Client) {
                     let frontend = Arc::clone(&frontend);
                     let client = client.clone();
                     tasks.spawn(async move {
-                        let is_stored = sync(&frontend, &client, source).await;
+                        let outcome = sync(&frontend, &client, source).await;
                         drop(frontend);
-                        if !is_stored {
+                        // While this task sleeps, no other starts for its source.
+                        if outcome == Outcome::NotStored {
                             sleep(RETRY_AFTER).await;
                         }
                     })
@@ -64,10 +78,8 @@ fn due_sources(frontend: &Frontend) -> Vec<SyncSource> {
     sources
 }
 
-/// Syncs one source and stores the result. Returns false if the sync ended without a stored result,
-/// so that the caller pauses before the retry. An abort without a result returns true: if this
-/// server stops leading, the next leader repeats the sync.
-async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> bool {
+/// Syncs one source and stores the result.
+async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> Outcome {
     let settings = source.settings.clone();
     let request = source.request.clone();
     let mut caller = Caller::new(ClientAddress::server());
@@ -87,18 +99,18 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         })
     });
     let mut cluster = frontend.service.cluster().watch();
-    // An interruption without a result, and the loss of leadership, leave nothing to store.
+    let leadership_lost = async { cluster.wait_for(|cluster| !cluster.leads()).await.map(drop) };
     let run = tokio::select! {
         run = job => run.ok().flatten(),
-        run = interruption(frontend, &settings) => match run {
-            Some(run) => Some(run),
-            None => return true,
+        interrupted = interruption(frontend, &settings) => match interrupted {
+            Some(paused) => Some(paused),
+            None => return Outcome::Abandoned,
         },
-        _ = async { cluster.wait_for(|cluster| !cluster.leads()).await.map(drop) } => return true,
+        _ = leadership_lost => return Outcome::Abandoned,
     };
     drop(cancel_on_drop);
     let Some(run) = run else {
-        return false;
+        return Outcome::NotStored;
     };
     let run = SourceRun {
         request: request.as_ref().map(|request| request.revision),
@@ -106,35 +118,42 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         ..run
     };
     let name = settings.name;
-    match (run.error.as_str(), run.is_dry_run) {
-        (_, true) => {}
-        ("", false) => info!(
-            event = "source_synced",
-            source = name,
-            "synced {name}: {}",
-            run.summary
-        ),
-        (error, false) => warn!(
-            event = "source_failed",
-            source = name,
-            "cannot sync {name}: {error}"
-        ),
+    if !run.is_dry_run {
+        log_result(&name, &run);
     }
     let step = SourceStep::Record {
         name,
         is_file: false,
         run,
     };
-    frontend
-        .service
-        .sources()
-        .change(&caller, step)
-        .await
-        .is_ok()
+    match frontend.service.sources().change(&caller, step).await {
+        Ok(_) => Outcome::Stored,
+        Err(_) => Outcome::NotStored,
+    }
 }
 
-/// Waits until a source is paused or removed, or its LDAP settings change. Only a pause returns a
-/// result to record: with new settings, the source remains due.
+fn log_result(name: &str, run: &SourceRun) {
+    let SourceRun { error, summary, .. } = run;
+    if error.is_empty() {
+        info!(
+            event = "source_synced",
+            source = name,
+            "synced {name}: {summary}"
+        );
+    } else {
+        warn!(
+            event = "source_failed",
+            source = name,
+            "cannot sync {name}: {error}"
+        );
+    }
+}
+
+/// Waits for a reason to stop a sync that began with these settings. A pause that was already in
+/// effect then is no such reason.
+///
+/// Returns a failure to store if the source is paused. Returns `None` if it is removed, or if its
+/// LDAP settings change: with new settings, the source remains due.
 async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<SourceRun> {
     let mut was_paused = settings.is_paused;
     loop {
@@ -155,7 +174,8 @@ async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<
 }
 
 /// Returns the sync as a closure. The closure can move to the blocking thread, and creates its
-/// future there, so the future need not be `Send`.
+/// future there, so the future need not be `Send`. It yields `None` if the source has no LDAP
+/// settings.
 fn read_and_apply(
     frontend: Arc<Frontend>,
     client: Client,

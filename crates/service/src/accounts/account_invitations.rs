@@ -108,18 +108,21 @@ impl AccountInvitations<'_> {
         let accepted = proposed.await?;
         let view = service.node.read()?;
         let now = service.time();
-        // The reply does not say which accounts were invited. An invitation is from this command if
-        // it has the command's revision, which also works for a retry. For the other accounts, look
-        // for the reason now.
-        let outcomes = outcomes(&view, accounts, |account| {
+        // The reply does not say which accounts were invited, or why the others were not. Work that
+        // out from the state.
+        let outcomes = find_outcomes(&view, accounts, |account| {
             let obstacle = || invitation_obstacle(&view, now, &principal, account, resend);
+            // A dry run has stored no invitation.
             if caller.dry_run {
                 return obstacle();
             }
+            // An invitation is from this command if it has the command's revision. That also works
+            // for a retry.
             let invitation = view.invitation(&account.id)?;
             if invitation.is_some_and(|invitation| invitation.revision == accepted.revision) {
                 return Ok(None);
             }
+            // The account was left out, even if the reason has disappeared since.
             Ok(obstacle()?.or(Some(InvitationObstacle::NotInvited)))
         })?;
         Ok(accepted.answer(outcomes))
@@ -139,7 +142,7 @@ impl AccountInvitations<'_> {
         let outcomes = {
             let view = service.node.read()?;
             let now = service.time();
-            outcomes(&view, accounts, |account| {
+            find_outcomes(&view, accounts, |account| {
                 cancellation_obstacle(&view, now, &principal, account)
             })?
         };
@@ -157,7 +160,8 @@ impl AccountInvitations<'_> {
         let service = self.service;
         let principal = service.authenticator().authenticate(caller).await?;
         let view = service.node.read()?;
-        Ok(invitation_obstacle(&view, service.time(), &principal, account, true)?.is_none())
+        let resend = true;
+        Ok(invitation_obstacle(&view, service.time(), &principal, account, resend)?.is_none())
     }
 
     /// Lists invitations, for the help desk, user managers and admins.
@@ -183,6 +187,7 @@ impl AccountInvitations<'_> {
                 after,
                 limit,
             } => {
+                // Read one more than the limit, to learn whether another page follows.
                 invitations = view.invitations(stages, after.as_ref(), limit + 1)?;
                 if invitations.len() > limit {
                     invitations.pop();
@@ -224,7 +229,8 @@ impl AccountInvitations<'_> {
     }
 }
 
-fn outcomes(
+/// Returns an outcome for each selector. `obstacle` says why an existing account is left out.
+fn find_outcomes(
     view: &ReadView,
     accounts: &[ObjectSelector],
     obstacle: impl Fn(&DirectoryObject) -> Result<Option<InvitationObstacle>, Fault>,
@@ -269,6 +275,7 @@ impl InvitationCounts {
 
 impl ShownInvitation {
     fn read(view: &ReadView, now: Time, invitation: AccountInvitation) -> Result<Self, Fault> {
+        // A sent invitation has expired once each of its links is revoked or expired.
         let mut is_expired = invitation.state.stage() == InvitationStage::Sent;
         for id in &invitation.links {
             is_expired = is_expired && view.token(id)?.is_none_or(|token| token.is_expired(now));

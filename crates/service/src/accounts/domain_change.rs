@@ -1,11 +1,12 @@
 //! Recognizes the users whom a change of domain has locked out.
 //!
-//! `quorid sso reinvite` removes their password, resets their passkeys and invites them. They get
-//! one email that explains the move instead of three. That intent is not stored, so it is inferred
-//! from the history. If in doubt, the usual emails are sent.
-//!
 //! Passkeys are bound to the host of the issuer URL, so they stop working when it changes. That
 //! change is called the *move*.
+//!
+//! `quorid sso reinvite` removes the password of such users, resets their passkeys and invites
+//! them. Instead of an email for each of these steps, they get one that explains the move. The
+//! steps do not record why they were taken, so that is inferred from the history. If in doubt, the
+//! usual emails are sent.
 
 use std::sync::Arc;
 
@@ -61,10 +62,12 @@ pub(super) fn is_locked_out(
 ) -> Result<bool, Fault> {
     let passkey = SecondFactorKind::Passkey;
     let tokens = view.tokens_of(&account.id)?;
-    let mut kinds = tokens.iter().filter_map(|token| token.second_factor());
-    Ok(account.texts(SECOND_FACTORS).eq([passkey.as_str()])
-        && kinds.all(|kind| kind == passkey)
-        && former_passkey_changes(view, issuer, &account.id)?.is_some())
+    let mut present_kinds = tokens.iter().filter_map(|token| token.second_factor());
+    // `account` shows the factors of its version, and the tokens show those that it has now.
+    let has_only_passkeys = account.texts(SECOND_FACTORS).eq([passkey.as_str()])
+        && present_kinds.all(|kind| kind == passkey);
+    // `Some` means that the history rules out a passkey for the present host.
+    Ok(has_only_passkeys && former_passkey_changes(view, issuer, &account.id)?.is_some())
 }
 
 /// Whether passkeys for a former host were removed from the account, and it has never had a passkey
@@ -75,7 +78,8 @@ pub(super) fn has_lost_passkeys(
     account: &ObjectId,
 ) -> Result<bool, Fault> {
     let changes = former_passkey_changes(view, issuer, account)?;
-    Ok(changes.is_some_and(|changes| changes.iter().any(|change| !change.created)))
+    let is_removal = |change: &TokenEffect| !change.created;
+    Ok(changes.is_some_and(|changes| changes.iter().any(is_removal)))
 }
 
 /// The changes of an account's passkeys since the move. `None` if it has added a passkey at the
@@ -85,12 +89,14 @@ fn former_passkey_changes(
     issuer: &Issuer,
     account: &ObjectId,
 ) -> Result<Option<Vec<TokenEffect>>, Fault> {
+    // When the issuer first had its present host. It may have had others in between.
     let moved_at = issuer.host_start();
     if !has_history_since(view, moved_at)? {
         return Ok(None);
     }
     let page = view.history(account, None, CHANGES_MAX, u64::MAX)?;
     let mut changes = Vec::new();
+    // The newest change comes first, so the first one before the move ends the search.
     for (_, record) in page.changes {
         if record.stamp.time < moved_at {
             return Ok(Some(changes));
@@ -106,10 +112,12 @@ fn former_passkey_changes(
             changes.push(token);
         }
     }
+    // All of these changes came after the move. If there are more, the answer is unknown.
     Ok(page.next.is_none().then_some(changes))
 }
 
-/// Whether the history reaches back to `moved_at`. Its floor is 0 if it was never pruned.
+/// Whether the history reaches back to `moved_at`. Its floor is the revision up to which it was
+/// pruned, or 0 if it never was.
 fn has_history_since(view: &ReadView, moved_at: Time) -> Result<bool, Fault> {
     let floor = view.changes_floor()?;
     if floor.0 == 0 {
@@ -118,6 +126,7 @@ fn has_history_since(view: &ReadView, moved_at: Time) -> Result<bool, Fault> {
     let mut oldest = None;
     view.changes(floor, |_, record| {
         oldest = Some(record.stamp().time);
+        // Stop after the first record.
         Ok(false)
     })?;
     Ok(oldest.is_some_and(|oldest| oldest <= moved_at))

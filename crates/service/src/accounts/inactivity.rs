@@ -63,9 +63,13 @@ impl InactivityReport {
 /// The leader's last scan for inactive accounts. It is repeated hourly and when a setting changes.
 #[derive(Default)]
 pub(crate) struct Sweep {
+    /// Time of the scan, in hours since the Unix epoch.
     hour: u64,
+    /// The setting `dormant_after` at that time.
     after_ms: u64,
+    /// The setting `dormant_limit` at that time.
     limit: u64,
+    /// Accounts that the scan has found, and that no round has handled yet.
     to_update: Vec<ObjectId>,
 }
 
@@ -93,7 +97,8 @@ impl Accounts<'_> {
         let hour = self.service.clock.now().0 / HOUR_MS;
         let after_ms = self.service.setting(DirectorySetting::DormantAfter)?;
         let limit = self.service.setting(DirectorySetting::DormantLimit)?;
-        if sweep.hour != hour || sweep.after_ms != after_ms || sweep.limit != limit {
+        let is_outdated = sweep.hour != hour || sweep.after_ms != after_ms || sweep.limit != limit;
+        if is_outdated {
             let report = self.find_inactive(None, after_ms).await?;
             if report.is_held() {
                 let total = report.total;
@@ -111,17 +116,19 @@ impl Accounts<'_> {
                 to_update: report.to_update,
             };
         }
-        let round = sweep
-            .to_update
-            .split_off(sweep.to_update.len().saturating_sub(ACCOUNTS_PER_ROUND));
+        let left_for_later = sweep.to_update.len().saturating_sub(ACCOUNTS_PER_ROUND);
+        let round = sweep.to_update.split_off(left_for_later);
         let proposals: Vec<_> = round
             .into_iter()
             .map(|account| Operation::FollowInactivity { account })
             .map(|operation| self.service.propose_audited(operation))
             .collect();
+        // Wait for all proposals, and return the first error.
         join_all(proposals).await.into_iter().collect()
     }
 
+    /// Scans all objects in batches, each of which waits for its turn among the searches. `caller`
+    /// only decides whose turn that is; it is `None` for the leader's own scan.
     async fn find_inactive(
         self,
         caller: Option<&Caller>,
@@ -136,6 +143,7 @@ impl Accounts<'_> {
         // Skip the scan if the feature is off and no warning is left to clear.
         if after_ms == 0 {
             let view = self.service.node.read()?;
+            // The empty prefix matches every deadline.
             let warned = view.holders_with_prefix(DORMANCY_DEADLINE, "", 1)?;
             if warned.is_empty() {
                 return Ok(report);
@@ -143,6 +151,7 @@ impl Accounts<'_> {
         }
         let now = self.service.clock.now();
         let mut warnings_to_clear = Vec::new();
+        // Begin at the lowest id. An empty batch ends the scan.
         let mut next = Some(ObjectId::from_bytes([0; 16]));
         while let Some(after) = next {
             turn(&SEARCHES, caller.and_then(Caller::source)).await;
@@ -161,6 +170,7 @@ impl Accounts<'_> {
                     }
                     InactivityState::Warned => {}
                 }
+                // The account is inactive, whether it has been warned or not.
                 report.total += 1;
                 if report.accounts.len() < LISTED_MAX {
                     report.accounts.push(InactiveAccount {

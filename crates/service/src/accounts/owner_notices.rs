@@ -1,9 +1,10 @@
 //! Finds the changes in the history that the account's owner is notified of.
 
 use quorid_directory::{
-    ChangeAuthor, ChangeRecord, DORMANCY_DEADLINE, InvitationState, MAIL, ObjectChangeKind,
-    ObjectKind, ObjectView as _, PROVIDER_LINK, PasswordEffect, Revision, SecondFactorKind,
-    StateView as _, Time, TokenPurpose, object_at_version,
+    AttributeValue, ChangeAuthor, ChangeRecord, DORMANCY_DEADLINE, DirectoryObject,
+    InvitationState, MAIL, ObjectChangeKind, ObjectKind, ObjectView as _, PROVIDER_LINK,
+    PasswordEffect, Revision, SecondFactorKind, StateView as _, Time, TokenPurpose,
+    object_at_version,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -53,20 +54,23 @@ impl Accounts<'_> {
         let applied = self.service.node.applied();
         match self.service.node.check_leader() {
             Ok(()) if applied > seen => {}
+            // A follower skips to its newest change.
             Err(ServerUnavailable::NotLeader {
                 leader: Some(_), ..
             }) => return Ok((notices, applied.max(seen))),
-            // During an election, this server keeps its position, because it may win.
+            // The leader has no new changes, or there is an election. A server keeps its position
+            // during an election, because it may win.
             Ok(()) | Err(_) => return Ok((notices, seen)),
         }
-        let issuer = self.moved_issuer();
+        let moved_issuer = self.moved_issuer();
         let view = self.service.node.read()?;
         // Continue after the end of the history, unless the scan stops early at its limit.
         let mut next = view.revision()?;
         let mut remaining = SCAN_STEP_MAX;
         view.changes(seen, |revision, record| {
             if let Some(record) = record.object() {
-                notices.extend(notices_of(&view, issuer.as_deref(), revision, record)?);
+                let found = notices_of(&view, moved_issuer.as_deref(), revision, record)?;
+                notices.extend(found);
             }
             remaining -= 1;
             if remaining == 0 {
@@ -79,14 +83,15 @@ impl Accounts<'_> {
 }
 
 /// The notices that one change causes: one for each kind of change and each address to notify.
+/// `moved_issuer` is the issuer if its domain has ever changed.
 fn notices_of(
     view: &ReadView,
-    issuer: Option<&Issuer>,
+    moved_issuer: Option<&Issuer>,
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<Vec<OwnerNotice>, Fault> {
     // Users are not notified of the credential with which they accept their own invitation.
-    let mut change = match login_change(record) {
+    let mut credential_change = match login_change(record) {
         Some(_) if accepts_invitation(view, revision, record)? => None,
         change => change,
     };
@@ -99,43 +104,33 @@ fn notices_of(
         .attributes
         .get(&DORMANCY_DEADLINE)
         .is_some_and(|deadline| !deadline.after.is_empty());
-    let should_notify = (record.kind, record.change_kind)
-        == (ObjectKind::User, ObjectChangeKind::Changed)
-        && (change.is_some() || email_change.is_some() || is_inactivity_warning);
-    if !should_notify {
+    let changes_user =
+        record.kind == ObjectKind::User && record.change_kind == ObjectChangeKind::Changed;
+    let has_news = credential_change.is_some() || email_change.is_some() || is_inactivity_warning;
+    if !changes_user || !has_news {
         return Ok(Vec::new());
     }
     let Some(current) = view.object(&record.id)? else {
         return Ok(Vec::new());
     };
+    // Use the account as this change left it, if that version is still known.
     let account = object_at_version(view, current.clone(), revision)?.unwrap_or(current);
     // Do not report a removed password to a user whom a change of domain has locked out. It was of
     // no use without a working passkey, and the invitation that follows explains why.
-    if change == Some(CredentialChange::PasswordRemoved)
-        && let Some(issuer) = issuer
+    if credential_change == Some(CredentialChange::PasswordRemoved)
+        && let Some(issuer) = moved_issuer
         && is_locked_out(view, issuer, &account)?
     {
-        change = None;
+        credential_change = None;
     }
-    // Notify each removed address, and the first address before and after the change, so that the
-    // owner also learns of a change by someone who has taken over the account.
     let old_addresses = email_change.map_or(&[][..], |diff| &diff.before);
-    let removed = old_addresses
-        .iter()
-        .filter(|address| !account.has_address(address));
-    let mut addresses: Vec<_> = removed
-        .chain(old_addresses.first())
-        .chain(account.values(MAIL).first())
-        .map(ToString::to_string)
-        .collect();
-    addresses.sort_by_key(|address| address.to_ascii_lowercase());
-    addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
+    let addresses = addresses_to_notify(&account, old_addresses);
     let deadline = if is_inactivity_warning {
         account.inactivity_deadline()
     } else {
         None
     };
-    let changes = change
+    let changes = credential_change
         .into_iter()
         .chain(deadline.map(CredentialChange::Inactive))
         .chain(email_change.map(|_| CredentialChange::Address));
@@ -153,6 +148,23 @@ fn notices_of(
     Ok(notices.collect())
 }
 
+/// Returns each removed address, and the first address before and after the change, so that the
+/// owner also learns of a change by someone who has taken over the account. `old_addresses` is
+/// empty if the addresses did not change.
+fn addresses_to_notify(account: &DirectoryObject, old_addresses: &[AttributeValue]) -> Vec<String> {
+    let removed = old_addresses
+        .iter()
+        .filter(|address| !account.has_address(address));
+    let mut addresses: Vec<_> = removed
+        .chain(old_addresses.first())
+        .chain(account.values(MAIL).first())
+        .map(ToString::to_string)
+        .collect();
+    addresses.sort_by_key(|address| address.to_ascii_lowercase());
+    addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
+    addresses
+}
+
 /// Whether this change is an invited user setting their own first password or passkey.
 fn accepts_invitation(
     view: &ReadView,
@@ -168,8 +180,9 @@ fn accepts_invitation(
     Ok(is_accepted_now && record.stamp.actor == ChangeAuthor::Account(record.id))
 }
 
-/// The change of the password, of links or of second factors in a record. A first passkey that
-/// replaces the random password of a new admin is a new factor.
+/// The one change of credentials to report for a record: of the password, or else of provider
+/// links, or else of second factors. A first passkey that replaces the random password of a new
+/// admin is reported as a new factor, not as a removed password.
 fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     match record.password {
         PasswordEffect::Set { .. } => return Some(CredentialChange::PasswordSet),
@@ -199,7 +212,8 @@ fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     let Some(added) = factors.clone().find(|factor| factor.created) else {
         return factors.next().map(|_| CredentialChange::FactorRemoved);
     };
-    // A record lists recovery codes after the factor with which they came.
+    // A record lists recovery codes after the factor with which they came. So if the first addition
+    // is a recovery code, only the codes are new.
     Some(
         if added.purpose == TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) {
             CredentialChange::RecoveryCodes

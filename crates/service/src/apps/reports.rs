@@ -7,7 +7,8 @@
 //! A page token names a revision, so later pages are computed from the history, and no server has
 //! to keep a view open between pages.
 //!
-//! A *service* is an app or an API.
+//! A *service* is an app or an API. A *preview* is a report about the [`Effects`] of planned
+//! changes.
 
 mod counts;
 mod pages;
@@ -235,6 +236,7 @@ impl Reports<'_> {
             let after = Revision(view.revision()?.0.saturating_sub(CERTIFICATE_CHANGES_MAX));
             view.changes(after.max(view.changes_floor()?), |_, record| {
                 let stamp = record.stamp();
+                // The sync of a source also appears as an admin, but has no certificate.
                 if let ChangeAuthor::Admin(name) = &stamp.actor
                     && !stamp.is_by_server()
                     && !is_source(name)
@@ -261,10 +263,10 @@ impl Reports<'_> {
         service
             .wait_until_fresh(caller, request.consistency)
             .await?;
-        // A cursor can name any past revision, so a request with one is never short.
-        let is_short = request.query.account.is_some()
-            && request.time.or(since).is_none()
-            && request.cursor.is_none();
+        // A report about the present access of one account is short: it has its own queue, and
+        // needs no permission to read the history. A cursor can name any past revision.
+        let may_read_past = request.time.is_some() || since.is_some() || request.cursor.is_some();
+        let is_short = request.query.account.is_some() && !may_read_past;
         let (action, queue) = if is_short {
             (Action::ExplainAccess, &service.reports.short)
         } else {
@@ -274,6 +276,7 @@ impl Reports<'_> {
             .permissions()
             .authorize(caller, action, WHAT)
             .await?;
+        // The client may have its revision from a server that is ahead of this one.
         let cursor_revision = request.cursor.map(|cursor| cursor.point.revision);
         if let Some(revision) = cursor_revision.or(request.revision) {
             service
@@ -319,6 +322,7 @@ impl Reports<'_> {
                 or_rejected(view, draft.execute(Revision(revision.0 + 1), command)?)?;
             }
             let mut effects = Effects::default();
+            // The closure gets the changes of one account at a time.
             report::effects(&draft, setup, now, |changes| {
                 effects.add(changes);
                 let accounts = effects.gaining.max(effects.losing);
@@ -367,7 +371,8 @@ impl Reports<'_> {
         }
     }
 
-    /// Waits for a turn in `queue`, and runs `work` in the pool.
+    /// Waits for a turn in `queue`, and runs `work` in the pool. `work` gets a view of the present
+    /// state, the facts that reports need besides it, and the current time.
     async fn run<T: Send + 'static, E: From<ServiceError> + From<Fault> + Send + 'static>(
         self,
         caller: &Caller,
@@ -383,7 +388,8 @@ impl Reports<'_> {
         let task = move || {
             // Hold the turn until the work ends, even if the client cancels the request.
             let _turn = turn;
-            // Every app has a redirect URI, and every API has an address.
+            // Every app has a redirect URI, and every API has an address. The empty prefix matches
+            // all values.
             let mut services = BTreeSet::new();
             for attribute in [REDIRECT_URI, API_ADDRESS] {
                 services.extend(view.holders_with_prefix(attribute, "", usize::MAX)?);

@@ -1,4 +1,7 @@
 //! The leader's operations on the queue of invitations.
+//!
+//! The sender finds due invitations with `queued`, gets their emails from `issue`, sends them, and
+//! stores the results with `report`.
 
 use quorid_directory::{
     AccountInvitation, InvitationDelivery, InvitationLink, InvitationStage, InvitationStep,
@@ -72,11 +75,11 @@ impl AccountInvitations<'_> {
             secrets.push(secret);
         }
         self.propose(InvitationStep::Issue(links.clone())).await?;
-        let issuer = self.service.accounts().moved_issuer();
+        let moved_issuer = self.service.accounts().moved_issuer();
         let view = self.service.node.read()?;
         let mut emails = Vec::new();
         for (link, secret) in links.iter().zip(&secrets) {
-            emails.extend(email(&view, issuer.as_deref(), link, secret)?);
+            emails.extend(email(&view, moved_issuer.as_deref(), link, secret)?);
         }
         Ok(emails)
     }
@@ -93,21 +96,20 @@ impl AccountInvitations<'_> {
 }
 
 /// Returns the email for a link; `None` if the state machine has not stored that link, or if the
-/// invitation or the account is gone. `issuer` is `None` unless its domain has changed.
+/// invitation or the account is gone. `moved_issuer` is the issuer if its domain has ever changed.
 fn email(
     view: &ReadView,
-    issuer: Option<&Issuer>,
+    moved_issuer: Option<&Issuer>,
     link: &InvitationLink,
     secret: &TokenSecret,
 ) -> Result<Option<InvitationEmail>, Fault> {
     let token = view
         .token(&link.id)?
         .filter(|token| token.digest == link.digest);
-    let (Some(expires), Some(invitation), Some(account)) = (
-        token.and_then(|token| token.expires),
-        view.invitation(&link.account)?,
-        view.object(&link.account)?,
-    ) else {
+    let expires = token.and_then(|token| token.expires);
+    let invitation = view.invitation(&link.account)?;
+    let account = view.object(&link.account)?;
+    let (Some(expires), Some(invitation), Some(account)) = (expires, invitation, account) else {
         return Ok(None);
     };
     Ok(Some(InvitationEmail {
@@ -115,7 +117,7 @@ fn email(
         link: link.id,
         code: secret.text(link.id),
         expires,
-        occasion: occasion(view, issuer, &invitation)?,
+        occasion: occasion(view, moved_issuer, &invitation)?,
         recipient: Recipient {
             address: invitation.address,
             ..Recipient::new(&account)
@@ -125,15 +127,18 @@ fn email(
 
 fn occasion(
     view: &ReadView,
-    issuer: Option<&Issuer>,
+    moved_issuer: Option<&Issuer>,
     invitation: &AccountInvitation,
 ) -> Result<InvitationOccasion, Fault> {
-    let Some((issuer, change)) = issuer.zip(issuer.and_then(Issuer::domain_change)) else {
+    let change = moved_issuer.and_then(Issuer::domain_change);
+    let (Some(issuer), Some(change)) = (moved_issuer, change) else {
         return Ok(InvitationOccasion::NewAccount);
     };
     if has_lost_passkeys(view, issuer, &invitation.account)? {
         return Ok(InvitationOccasion::LoginMoved(change));
     }
+    // Despite its name, `passkey_host` gives the issuer's host at any time, so it also tells which
+    // domain an earlier link points to.
     for id in &invitation.links {
         let link = view.token(id)?;
         if link.is_some_and(|link| issuer.passkey_host(link.created.time) == change.from) {

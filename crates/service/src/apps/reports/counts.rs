@@ -1,4 +1,4 @@
-//! Counts the accounts that the report about each service lists.
+//! Counts the accounts that the report about each service (an app or an API) lists.
 
 use quorid_directory::{
     ObjectId, ObjectSelector, ObjectView as _, Time,
@@ -33,8 +33,8 @@ pub(super) fn read(
     let revision = view.revision()?;
     let timeline = Timeline::new(view, setup, revision, Index::default())?;
     let mut budget = EXAMINED_MAX;
-    // Cache the candidates by audience: many apps are assigned to the same large group, or to
-    // everybody.
+    // Cache the candidates, the accounts that may have access, by who is assigned to the service:
+    // many apps are assigned to the same large group, or to everybody.
     let mut audiences: Vec<(OpenTo, Vec<ObjectId>)> = Vec::new();
     let mut counts = vec![Count::default(); services.len()];
     for (index, id) in services.iter().enumerate() {
@@ -42,18 +42,24 @@ pub(super) fn read(
             resource: Some(ObjectSelector::AccountId(*id)),
             ..Query::default()
         };
+        // The report is about one moment, so its period begins and ends at the present.
         let present = || timeline.at(revision, now);
         let report = Report::new(query, present(), present())?;
+        // The count stays 0 for an id that names no service.
         let (Ok(report), Some(service)) = (report, view.object(id)?) else {
             continue;
         };
         let audience = open_to(view, &service)?;
-        let cached_index = audiences.iter().position(|(other, _)| *other == audience);
-        if cached_index.is_none() {
-            let accounts = report.candidates()?.accounts.into_iter();
-            audiences.push((audience, accounts.take(EXAMINED_MAX + 1).collect()));
-        }
-        let (_, candidates) = &audiences[cached_index.unwrap_or(audiences.len() - 1)];
+        let position = match audiences.iter().position(|(other, _)| *other == audience) {
+            Some(position) => position,
+            None => {
+                // Keep one more than can be examined, so that a cut list counts as partial.
+                let accounts = report.candidates()?.accounts.into_iter();
+                audiences.push((audience, accounts.take(EXAMINED_MAX + 1).collect()));
+                audiences.len() - 1
+            }
+        };
+        let (_, candidates) = &audiences[position];
         // Each remaining service gets an equal share of the remaining budget.
         let examined = candidates.len().min(budget / (services.len() - index));
         budget -= examined;

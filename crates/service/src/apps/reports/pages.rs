@@ -31,7 +31,8 @@ const INDEX_BYTES_MAX: usize = 256 << 20;
 
 /// A row of a report.
 pub(super) trait Row: Send + 'static {
-    /// Approximate size in a response.
+    /// Approximate size in a response: the lengths of the texts, plus rough constants for ids,
+    /// times and framing.
     fn bytes(&self) -> usize;
 }
 
@@ -83,12 +84,8 @@ pub(super) fn read<T: Row>(
 ) -> Result<Page<T>, Error> {
     let end = end_point(view, &request, now)?;
     let start = since.map_or(Ok(end), |since| start_point(view, since, end))?;
-    let timeline = Timeline::new(
-        view,
-        setup,
-        start.revision,
-        index_changes(view, start.revision)?,
-    )?;
+    let index = index_changes(view, start.revision)?;
+    let timeline = Timeline::new(view, setup, start.revision, index)?;
     let query = Query {
         is_present: request.time.is_none(),
         ..request.query
@@ -101,7 +98,8 @@ pub(super) fn read<T: Row>(
     let revision = view.revision()?;
     let report = report.map_err(|obstacle| obstacle_error(obstacle, revision))?;
     let mut candidates = report.candidates()?;
-    let is_about_past = request.time.or(since).is_some();
+
+    let is_about_past = request.time.is_some() || since.is_some();
     let mut restores = view.restores()?;
     restores.retain(|restore| is_about_past && restore.overlaps(start.time, end.time));
     // Only the first page lists purged accounts and restores.
@@ -116,6 +114,7 @@ pub(super) fn read<T: Row>(
         point: end,
         next: None,
     };
+
     let after = request
         .cursor
         .map_or(Bound::Unbounded, |cursor| Bound::Excluded(cursor.after));
@@ -146,28 +145,34 @@ pub(super) fn read<T: Row>(
 
 /// Returns the point of a report, or the end of its period.
 fn end_point(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
-    match (request.cursor, request.time, request.revision) {
-        (Some(cursor), _, _) => Ok(cursor.point),
-        (None, None, None) => Ok(Point {
+    if let Some(cursor) = request.cursor {
+        return Ok(cursor.point);
+    }
+    let Some(time) = request.time else {
+        if request.revision.is_some() {
+            let why = "a revision must be specified together with its time";
+            return Err(Error::Invalid(why.to_owned()));
+        }
+        return Ok(Point {
             revision: view.revision()?,
             time: now,
-        }),
-        (None, None, Some(_)) => Err(Error::Invalid(
-            "a revision must be specified together with its time".to_owned(),
-        )),
-        (None, Some(time), _) if time.day() > now.day() => {
-            Err(Error::Invalid(format!("{time} is in the future")))
-        }
-        (None, Some(time), Some(revision)) => Ok(Point { revision, time }),
-        // `time.after(1)` is 1 ms later, so that changes made at `time` itself count.
-        (None, Some(time), None) => match last_change_before(view, time.after(1))? {
-            Some(revision) => Ok(Point {
-                revision,
-                time: time.min(now),
-            }),
-            None => Err(before_history_error(view, time)?),
-        },
+        });
+    };
+    // Only days are compared, so a later time of today is accepted.
+    if time.day() > now.day() {
+        return Err(Error::Invalid(format!("{time} is in the future")));
     }
+    if let Some(revision) = request.revision {
+        return Ok(Point { revision, time });
+    }
+    // `time.after(1)` is 1 ms later, so that changes made at `time` itself count.
+    let Some(revision) = last_change_before(view, time.after(1))? else {
+        return Err(before_history_error(view, time)?);
+    };
+    Ok(Point {
+        revision,
+        time: time.min(now),
+    })
 }
 
 /// Returns the point just before the period that begins at `since`. If the history was never
@@ -180,8 +185,10 @@ fn start_point(view: &ReadView, since: Time, end: Point) -> Result<Point, Error>
         )));
     }
     let revision = match last_change_before(view, since)? {
+        Some(revision) => revision.min(end.revision),
+        // A floor above 0 means that the history was pruned.
         None if view.changes_floor()?.0 > 0 => return Err(before_history_error(view, since)?),
-        last => last.unwrap_or_default().min(end.revision),
+        None => Revision(0),
     };
     Ok(Point {
         revision,
@@ -189,10 +196,13 @@ fn start_point(view: &ReadView, since: Time, end: Point) -> Result<Point, Error>
     })
 }
 
+/// The revision of the last change in the history before `time`. Not every revision has a change,
+/// so this can be lower than the last revision before `time`.
 fn last_change_before(view: &ReadView, time: Time) -> Result<Option<Revision>, Fault> {
     view.last_change_until(last_before(view, time, view.revision()?)?)
 }
 
+/// Builds the error for a time that the history does not reach. That needs a read, which can fail.
 fn before_history_error(view: &ReadView, time: Time) -> Result<Error, Fault> {
     Ok(Error::Unknown(match view.oldest_changes(1)?.first() {
         Some(oldest) => format!(
@@ -203,7 +213,8 @@ fn before_history_error(view: &ReadView, time: Time) -> Result<Error, Fault> {
     }))
 }
 
-/// Indexes the changes after a revision, from which past states are reconstructed.
+/// Indexes the changes after a revision, from which past states are reconstructed. Fails if some
+/// of them are no longer in the history, or if the index grows too large.
 fn index_changes(view: &ReadView, after: Revision) -> Result<Index, Error> {
     check_since(view, after, view.changes_floor()?)?;
     let mut index = Index::default();

@@ -143,7 +143,7 @@ impl Access {
         }
     }
 
-    /// Whether the token was issued to this client.
+    /// Whether the token was issued to this client: the last actor, or else the app.
     pub(super) fn is_held_by(&self, client: &ObjectId) -> bool {
         match &self.actor {
             Some(actor) => actor.sub.parse() == Ok(*client),
@@ -151,8 +151,8 @@ impl Access {
         }
     }
 
-    /// Whether this client is the token's API. A public client never is, because anybody can
-    /// impersonate it.
+    /// Whether this client is the token's API. A public client, which has no credential, never is,
+    /// because anybody can impersonate it.
     pub(super) fn is_addressed_to(&self, client: &AuthenticatedClient) -> bool {
         client.credential.is_some()
             && self
@@ -171,6 +171,8 @@ impl Access {
     fn user_data_for_audience(&self) -> OidcUserClaims {
         match &self.api {
             Some(scoped) => {
+                // The app and the actors have held a token of this chain, so their group filters
+                // apply too.
                 let readers = self.actors.iter().chain([&*self.app]);
                 self.profile.for_api(&scoped.api, &scoped.roles, readers)
             }
@@ -207,20 +209,19 @@ impl Access {
             return (Map::new(), Time::NEVER);
         }
         let mut user = self.user_data_for_audience();
-        let mut scopes = self.scopes;
-        match &self.api {
+        let scopes = match &self.api {
             // A token for the userinfo endpoint carries only the claims that apps use for
-            // authorization.
+            // authorization. `chosen` holds the custom claims that an admin has configured.
             None => {
                 user.chosen.retain(|name, _| name == "roles");
-                scopes = OauthScopeSet::default();
+                OauthScopeSet::default()
             }
-            // Hundreds of groups would not fit into a header.
+            // Without a filter, there may be hundreds of groups, which would not fit into a header.
             Some(scoped) if scoped.api.values(GROUP_FILTER).is_empty() => {
-                scopes = without(scopes, OauthScope::Groups);
+                without(self.scopes, OauthScope::Groups)
             }
-            Some(_) => {}
-        }
+            Some(_) => self.scopes,
+        };
         let claimed_until = self.profile.claimed_until(user.claimed_groups(scopes));
         (user.claims(&scopes), claimed_until)
     }
@@ -285,8 +286,10 @@ impl Sso<'_> {
         if access.profile.subject(&api) != claims.subject {
             return Ok(None);
         }
-        // Each actor was the audience of an earlier token. Check each hop again, so that no token
-        // outlives the one it was exchanged for.
+
+        // Follow the chain from the app through each actor to the API. Each actor was the audience
+        // of an earlier token. Check each hop again, so that no token outlives the one it was
+        // exchanged for.
         let mut previous: Option<ScopedApi> = None;
         for actor in &access.actors {
             let decision = self.check_hop(view, &access, previous.as_ref(), actor.clone(), None)?;
@@ -340,7 +343,8 @@ impl Sso<'_> {
         self.grant_scopes(view, call, requested)
     }
 
-    /// Returns the access that a token's grant or credential gives, without an API.
+    /// Returns the access that a token's grant or credential gives, without an API; none if it has
+    /// ended or is now denied.
     pub(super) async fn access_by_origin(
         self,
         claims: &OauthAccessTokenClaims,
@@ -353,13 +357,13 @@ impl Sso<'_> {
                 let active = self.find_grant(&id).await?.ok();
                 Ok(active.map(|active| Access::from_grant(&active, claims.scopes)))
             }
-            TokenOrigin::Credential(id) => {
+            TokenOrigin::Credential(credential) => {
                 let view = &self.service.node.read()?;
                 let machine = match find_account(view, &claims.account_id)? {
-                    Some(machine) if self.has_credential(view, &machine, id)? => machine,
+                    Some(machine) if self.has_credential(view, &machine, credential)? => machine,
                     Some(_) | None => return Ok(None),
                 };
-                let access = Access::from_machine(self.profile(view, machine)?, id.clone());
+                let access = Access::from_machine(self.profile(view, machine)?, credential.clone());
                 // A token for an API is decided by the checks of its hops, in `current_access`.
                 if claims.api.is_some() {
                     return Ok(Some(access));

@@ -1,10 +1,12 @@
 //! Chooses the API and the scopes that a request asks for (RFC 8707).
 //!
 //! **Invariant:** a client without `calls_api` may send any `resource` and any scope, and
-//! they are ignored. Only the address of a registered API is refused.
+//! they are ignored. The exception is a request whose only target is the address of a registered
+//! API, which is rejected.
 //!
 //! An *API* is a service account that is the audience of access tokens. A client's attribute
-//! `calls_api` lists the APIs for which it may get tokens.
+//! `calls_api` lists the APIs for which it may get tokens. A *target* is a value of the request's
+//! parameters `resource` and `audience`.
 
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
@@ -24,7 +26,7 @@ use super::{
 };
 use crate::ServiceError;
 
-/// An API with some of its scopes.
+/// An API with some of its scopes: those requested or, after `grant_scopes`, those granted.
 #[derive(Debug)]
 pub(super) struct ScopedApi {
     pub(super) api: DirectoryObject,
@@ -80,8 +82,8 @@ impl LoginApi {
     pub(super) fn new(chosen: &ChosenApi, granted: ScopedApi) -> Self {
         Self {
             api: to_sso_app(granted.api),
-            // Apps repeat their first request at each refresh, so the scopes that it named stay
-            // allowed.
+            // An empty list means that the request named no scopes. Otherwise keep all that it
+            // named, even those not granted now: apps repeat their first request at each refresh.
             scopes: if chosen.scopes.is_empty() {
                 granted.scopes
             } else {
@@ -129,12 +131,13 @@ impl Sso<'_> {
                 Err(GrantError::NoKnownScope)
             };
         };
-        let is_named = matches!(&request.targets, Ok(targets) if !targets.is_empty());
+        let has_target = matches!(&request.targets, Ok(targets) if !targets.is_empty());
+        let is_requested = has_target || !chosen.scopes.is_empty();
         Ok(Some(ChosenApi {
             id: chosen.api.id.to_string(),
             // If the API was chosen only because it is the app's only one, a user without access to
             // it can still log in.
-            is_optional: has_identity && !is_named && chosen.scopes.is_empty(),
+            is_optional: has_identity && !is_requested,
             scopes: chosen.scopes,
         }))
     }
@@ -150,6 +153,7 @@ impl Sso<'_> {
     ) -> Result<(), GrantError> {
         let flow = Flow::AuthorizationCode;
         flow.check_in(&self.service.node.read()?, &app.account)??;
+        // The levels are the authentication strengths that `acr_values` names.
         app.apply_levels(request)?;
         let requested = ScopeRequest::new(app, &sent.api());
         requested.check_length()?;
@@ -186,7 +190,8 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Decides the API of a login. Returns none if the login continues without one.
+    /// Decides the user's access to the API that was chosen when the login began. Returns none if
+    /// no API was chosen, or if an optional one is denied.
     pub(super) fn login_api(
         self,
         view: &ReadView,
@@ -201,6 +206,7 @@ impl Sso<'_> {
                 let requested = ScopedApi::new(api, chosen.scopes.clone()).or_all_scopes();
                 self.grant_scopes(view, call, requested)?
             }
+            // A deleted API is treated like one that is not in the client's `calls_api`.
             None => Err(Refusal::NotCalled),
         };
         Ok(if chosen.is_optional {
@@ -250,19 +256,21 @@ pub(super) fn choose_api(
 ) -> Result<Option<ScopedApi>, GrantError> {
     // This comes first, so that even a client without `calls_api` is rejected if it names a
     // registered API.
-    let mut apis: Vec<_> = named_api(view, client, request)?.into_iter().collect();
+    let named = named_api(view, client, request)?;
     if client.values(CALLS_API).is_empty() {
         return Ok(None);
     }
-    if apis.is_empty() {
+    let mut candidates: Vec<_> = named.into_iter().collect();
+    if candidates.is_empty() {
         for id in called_apis(client) {
-            apis.extend(view.object(&id)?.filter(is_api));
+            candidates.extend(view.object(&id)?.filter(is_api));
         }
     }
-    let scopes = known_scopes(request, &apis)?;
-    apis.retain(|api| scopes.iter().all(|scope| has_scope(api, scope)));
-    // Exactly one API must remain, unless the request has no API scopes: then it gets no API.
-    match <[_; 1]>::try_from(apis) {
+    let scopes = known_scopes(request, &candidates)?;
+    candidates.retain(|api| scopes.iter().all(|scope| has_scope(api, scope)));
+    // Exactly one API must remain. If not, a request without API scopes gets no API, and any other
+    // is rejected.
+    match <[_; 1]>::try_from(candidates) {
         Ok([api]) => Ok(Some(ScopedApi::new(api, scopes))),
         Err(_) if scopes.is_empty() => Ok(None),
         Err(_) => Err(GrantError::NoTarget),
@@ -284,7 +292,8 @@ fn has_scope(api: &DirectoryObject, scope: &str) -> bool {
     api.texts(API_SCOPE).any(|own| own == scope)
 }
 
-/// Returns the API that a request for one token names.
+/// Returns the API that a request for one token names. `NoTarget` is also the error for a request
+/// that names several.
 pub(super) fn named_api(
     view: &ReadView,
     client: &DirectoryObject,
@@ -316,12 +325,12 @@ fn named_apis(
     for target in targets {
         // A target is the URL of an API, or else the username of its service account.
         let api = match view.holder_of(API_ADDRESS, target)? {
+            Some(api) => Some(api),
             None if !calls_apis => continue,
             None => match Username::parse(target) {
                 Ok(name) => view.find(&ObjectSelector::Username(name))?.ok(),
                 Err(_) => None,
             },
-            api => api,
         };
         let api = api.filter(|api| is_api(api) && called_apis(client).any(|id| id == api.id));
         let api = api.ok_or_else(|| GrantError::UnknownTarget(target.clone()))?;

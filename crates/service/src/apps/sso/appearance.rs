@@ -6,7 +6,7 @@ use quorid_directory::{
 };
 
 /// Validated change of the login page's appearance. Settings that the change omits keep their
-/// values.
+/// values, and an empty value removes a setting.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LoginPageAppearanceChange {
     name: Option<String>,
@@ -106,14 +106,14 @@ impl LoginPageAppearanceChange {
         logo: Option<Vec<u8>>,
     ) -> Result<Self, InvalidLoginPageAppearance> {
         let name = name.map(|name| name.trim().to_owned());
-        let is_name = |name: &String| {
-            name.len() <= SsoConfiguration::APPEARANCE_BYTES_MAX && !name.contains(char::is_control)
-        };
         let color = color.map(|color| color.trim().to_ascii_lowercase());
-        if !name.as_ref().is_none_or(is_name) {
+        if name.as_deref().is_some_and(|name| !is_name(name)) {
             return Err(InvalidLoginPageAppearance::Name);
         }
-        if !color.as_deref().is_none_or(is_color) {
+        if color
+            .as_deref()
+            .is_some_and(|color| !is_color_or_empty(color))
+        {
             return Err(InvalidLoginPageAppearance::Color);
         }
         if let Some(logo) = &logo {
@@ -136,7 +136,7 @@ impl LoginPageAppearanceChange {
         Ok(Self { dark_logo, ..self })
     }
 
-    /// Adds one of the site's own texts.
+    /// Adds one of the site's own texts, such as the help contact or the URL of its privacy policy.
     pub fn with_text(
         mut self,
         text: SiteText,
@@ -174,10 +174,11 @@ fn check_text(text: SiteText, value: &str) -> Result<(), InvalidLoginPageAppeara
             value.len()
         )));
     }
-    let line = AttributeSyntax::Line { bytes_max };
+    let line_syntax = AttributeSyntax::Line { bytes_max };
+    // Only the invitation text may have several lines. The others are parsed as a whole.
     let (syntax, lines) = match text {
-        SiteText::HelpContact => (line, vec![value]),
-        SiteText::InvitationText => (line, value.lines().collect()),
+        SiteText::HelpContact => (line_syntax, vec![value]),
+        SiteText::InvitationText => (line_syntax, value.lines().collect()),
         SiteText::PrivacyUrl | SiteText::TermsUrl | SiteText::ImprintUrl => {
             (AttributeSyntax::WebAddress, vec![value])
         }
@@ -188,7 +189,11 @@ fn check_text(text: SiteText, value: &str) -> Result<(), InvalidLoginPageAppeara
     Ok(())
 }
 
-fn is_color(text: &str) -> bool {
+fn is_name(text: &str) -> bool {
+    text.len() <= SsoConfiguration::APPEARANCE_BYTES_MAX && !text.contains(char::is_control)
+}
+
+fn is_color_or_empty(text: &str) -> bool {
     let digits = text.strip_prefix('#');
     text.is_empty()
         || digits.is_some_and(|digits| {

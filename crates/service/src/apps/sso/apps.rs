@@ -98,7 +98,8 @@ impl Reader {
             .await
     }
 
-    /// Searches for each attribute by itself, so that each search has an index.
+    /// Returns the service accounts that have any of the attributes. Searches for each attribute by
+    /// itself, so that each search has an index.
     async fn services_with(
         &self,
         attributes: &[AttributeNumber],
@@ -141,6 +142,7 @@ impl Reader {
         &self,
         service: &str,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        // The values of `grants` begin with the service's username and a colon.
         let like = WildcardTextPattern::new(&format!("{service}:"), &[], "");
         self.groups_by_name(SearchFilter::Like {
             attribute: GRANTS,
@@ -190,7 +192,8 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let profile = self.profile(&view, user.clone())?;
         let decision = self.decide_login(&view, app, flow, chosen, &profile)?;
-        Ok(decision.map(|(_, api)| Some(LoginApi::new(chosen?, api?))))
+        // The login has an API only if one was both chosen and granted.
+        Ok(decision.map(|(_, granted)| Some(LoginApi::new(chosen?, granted?))))
     }
 
     /// Like [`admit`](Self::admit) for a request in a browser. If it names several APIs, the user
@@ -202,23 +205,26 @@ impl Sso<'_> {
         user: &DirectoryObject,
     ) -> Result<Result<Vec<LoginApi>, LoginRefusal>, ServiceError> {
         let admit = |chosen| self.admit(app, Flow::AuthorizationCode, chosen, user);
-        let first = admit(request.api.as_ref())?.map(|api| api.into_iter().collect::<Vec<_>>());
+        let first = admit(request.api.as_ref())?;
         if request.further_apis.is_empty() {
-            return Ok(first);
+            return Ok(first.map(|api| api.into_iter().collect()));
         }
-        let refusal = first.as_ref().err().copied();
-        let mut apis = first.unwrap_or_default();
+        let first_refusal = first.as_ref().err().copied();
+        let mut apis: Vec<_> = first.ok().flatten().into_iter().collect();
         for chosen in &request.further_apis {
             apis.extend(admit(Some(chosen))?.ok().flatten());
+        }
+        // If all APIs are denied, report the reason for the first.
+        if let Some(refusal) = first_refusal
+            && apis.is_empty()
+        {
+            return Ok(Err(refusal));
         }
         // With several APIs, losing access to one of them must not end the login.
         for api in &mut apis {
             api.is_optional = true;
         }
-        match refusal {
-            Some(refusal) if apis.is_empty() => Ok(Err(refusal)),
-            _ => Ok(Ok(apis)),
-        }
+        Ok(Ok(apis))
     }
 
     /// Decides a login without checking its strength, such as MFA: it assumes the strongest login
@@ -237,11 +243,11 @@ impl Sso<'_> {
             flow,
             login: STRONGEST_LOGIN,
         };
-        let admission =
-            match access::decide(view, &profile.applicant, target, self.service.clock.now())? {
-                Ok(admission) => admission,
-                Err(refusal) => return Ok(Err(LoginRefusal::App(refusal))),
-            };
+        let now = self.service.clock.now();
+        let admission = match access::decide(view, &profile.applicant, target, now)? {
+            Ok(admission) => admission,
+            Err(refusal) => return Ok(Err(LoginRefusal::App(refusal))),
+        };
         let call = ApiCall {
             client: app,
             flow,
@@ -290,6 +296,7 @@ impl Sso<'_> {
         user: &DirectoryObject,
     ) -> Result<Vec<(SsoApp, Vec<ObjectId>)>, ServiceError> {
         let delegation = self.service.delegation();
+        // For each app, the groups that the user may request and that give access to it.
         let mut offered = BTreeMap::new();
         for group in delegation.requestable_groups(user, None)? {
             let offer = delegation.offer(&group.id)?;
@@ -304,9 +311,9 @@ impl Sso<'_> {
         for (app, groups) in offered.into_values() {
             let decision =
                 self.decide_login(&view, &app, Flow::AuthorizationCode, None, &profile)?;
-            if !app.address.is_empty()
-                && matches!(decision, Err(LoginRefusal::App(Refusal::NotInGroup)))
-            {
+            // Skip the apps that the user can already open, or is denied for another reason.
+            let needs_group = matches!(decision, Err(LoginRefusal::App(Refusal::NotInGroup)));
+            if needs_group && !app.address.is_empty() {
                 apps.push((app, groups));
             }
         }
