@@ -77,25 +77,23 @@ impl Sso<'_> {
             (self.client(&view, &sent.client_id)?, view.revision()?)
         };
         let app = app.ok_or(GrantError::UnknownClient)?;
-        let mut credential = None;
-        let mut credential_until = Time::NEVER;
-        if let Some(assertion) = &sent.assertion {
+        let (credential, credential_until) = if let Some(assertion) = &sent.assertion {
             let id = Box::pin(self.use_assertion(caller, issuer, &app, assertion)).await?;
+            // `workload_end` is `None` if the id names a key, which does not expire.
             let providers = self.service.providers();
             let expiry = providers.workload_end(&self.service.node.read()?, &app.account, &id)?;
-            credential_until = expiry.unwrap_or(Time::NEVER);
-            credential = Some(id);
+            // A public app cannot keep a credential private, so its assertion proves nothing.
+            let credential = (!app.registration.is_public).then_some(id);
+            (credential, expiry.unwrap_or(Time::NEVER))
         } else if let Some(secret) = sent.secret_for(&app.registration)? {
             let token = self
                 .check_secret(caller, &app, secret.expose(), sent)
                 .await?;
-            credential_until = token.end();
-            credential = Some(token.id.to_string());
-        }
-        // Anybody can get the secret of a public app, so it proves nothing.
-        if app.registration.is_public {
-            credential = None;
-        }
+            (Some(token.id.to_string()), token.end())
+        } else {
+            // A public app. For any other, `secret_for` has returned a secret or failed.
+            (None, Time::NEVER)
+        };
         Ok(AuthenticatedClient {
             credential,
             credential_until,
@@ -114,7 +112,7 @@ impl Sso<'_> {
         sent: &OauthClientCredentials,
     ) -> Result<AccountToken, GrantError> {
         let authenticator = self.service.authenticator();
-        let find = |presented: Option<PresentedToken>| -> Result<_, ServiceError> {
+        let verify = |presented: Option<PresentedToken>| -> Result<_, ServiceError> {
             let Some(presented) = presented else {
                 return Ok(None);
             };
@@ -126,14 +124,14 @@ impl Sso<'_> {
         // Try the text as a secret that Quorid generated, then as one that an admin chose, and last
         // as a chosen one that the client has not percent-encoded in its `Basic` header.
         let generated = PresentedToken::parse(secret);
-        let mut verified = find(generated)?;
+        let mut verified = verify(generated)?;
         if verified.is_none() {
-            verified = find(PresentedToken::from_chosen_secret(&app.id, secret))?;
+            verified = verify(PresentedToken::from_chosen_secret(&app.id, secret))?;
         }
         if verified.is_none()
             && let Some(secret) = &sent.verbatim_secret
         {
-            verified = find(PresentedToken::from_chosen_secret(&app.id, secret.expose()))?;
+            verified = verify(PresentedToken::from_chosen_secret(&app.id, secret.expose()))?;
         }
         let Some(token) = verified else {
             if let Some(presented) = &generated {
@@ -148,8 +146,9 @@ impl Sso<'_> {
         Ok(token)
     }
 
-    /// Verifies an assertion and uses it up, unless it is the token of a workload. Returns the id
-    /// of the credential.
+    /// Verifies a client assertion (RFC 7523), and returns the id of the key or the workload that
+    /// it proves. An assertion that the client has signed works only once; the token of a workload
+    /// can be sent again.
     async fn use_assertion(
         self,
         caller: &Caller,
@@ -213,9 +212,9 @@ impl Sso<'_> {
         request: &RegistrationRequest,
     ) -> Result<Value, GrantError> {
         let view = self.service.node.read()?;
-        let is_set = AttributeValue::Text("true".to_owned());
+        let enabled = AttributeValue::Text("true".to_owned());
         let mut apps = Vec::new();
-        for id in view.indexed(&SearchKey::new(ALLOWS_REGISTRATION, &is_set))? {
+        for id in view.indexed(&SearchKey::new(ALLOWS_REGISTRATION, &enabled))? {
             let app = self.enabled_app(view.object(&id)?);
             let app = app.filter(|app| app.saml_entity().is_none());
             apps.extend(app.map(|app| app.registration));
@@ -228,16 +227,8 @@ impl Sso<'_> {
     }
 }
 
-/// Finds a client by an alias, or else by its username in any case. Only admins set aliases, so a
-/// username does not match if it is another client's alias.
+/// Finds a client by an alias, or else by its username, ignoring case.
 fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
-    // The result has `client_id` as its client id. SAML apps are not OAuth clients.
-    let to_client = |account, client_id: &str| {
-        let account = Some(account).filter(is_oauth_client)?;
-        let mut app = to_sso_app(account);
-        client_id.clone_into(&mut app.registration.client_id);
-        Some(app).filter(|app| app.saml_entity().is_none())
-    };
     if let Some(account) = view.holder_of(CLIENT_ALIAS, client_id)? {
         return Ok(to_client(account, client_id));
     }
@@ -248,13 +239,25 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
         return Ok(None);
     };
     let name = account.username().to_owned();
-    let is_taken = view
+    // The lookup above can miss an alias that differs from `client_id` in case. Only admins set
+    // aliases, so another client's alias wins over this username.
+    let is_alias_of_another = view
         .holder_of(CLIENT_ALIAS, &name)?
         .is_some_and(|holder| holder.id != account.id);
-    if is_taken {
+    if is_alias_of_another {
         return Ok(None);
     }
     Ok(to_client(account, &name))
+}
+
+/// Converts an account to a client with this client id; `None` unless it uses OAuth.
+fn to_client(account: DirectoryObject, client_id: &str) -> Option<SsoApp> {
+    if !is_oauth_client(&account) {
+        return None;
+    }
+    let mut app = to_sso_app(account);
+    client_id.clone_into(&mut app.registration.client_id);
+    app.saml_entity().is_none().then_some(app)
 }
 
 /// Id by which access tokens name the keys that a client publishes. It changes with the keys' URL,
@@ -265,6 +268,7 @@ fn published_keys_id(client: &DirectoryObject) -> Option<String> {
     Some(format!("published-{digest}"))
 }
 
+/// The public keys that are stored with a client.
 fn keys(client: &DirectoryObject) -> impl Iterator<Item = JwtVerificationKey> {
     client
         .texts(CLIENT_KEY)

@@ -50,7 +50,7 @@ pub struct SsoUpdate {
     pub renews_keys: bool,
     /// Minimum number of SAML keys. Missing keys are generated.
     pub saml_keys_min: usize,
-    /// Id of a key for SAML to remove. The only remaining key is never removed.
+    /// Id of a SAML key to remove, or empty. The only remaining key is never removed.
     pub removed_saml_key: String,
 }
 
@@ -205,17 +205,7 @@ impl Sso<'_> {
         change: &SsoUpdate,
         threads: &Arc<dyn Executor>,
     ) -> Result<SsoConfiguration, SsoUpdateError> {
-        let issuer = match (&stored, &change.issuer) {
-            (None, None) => return Err(SsoUpdateError::NoIssuer),
-            (Some(stored), None) => stored.issuer.clone(),
-            (Some(stored), Some(new))
-                if new.as_str() != stored.issuer && !change.replaces_issuer =>
-            {
-                let issuer = stored.issuer.clone();
-                return Err(SsoUpdateError::IssuerIsSet { issuer });
-            }
-            (_, Some(new)) => new.as_str().to_owned(),
-        };
+        let issuer = choose_issuer(stored.as_ref(), change)?;
         let version = stored.as_ref().map_or(Revision(0), |stored| stored.version);
         let mut appearance = stored
             .as_ref()
@@ -226,39 +216,31 @@ impl Sso<'_> {
             self.set_icon(icon, &mut appearance)?;
         }
         let site = self.changed_site(stored.as_ref(), change)?;
-        if change.renews_keys
-            && let Some(stored) = &stored
-        {
+        let mut saml_keys_min = change.saml_keys_min;
+        if let Some(mut current) = stored {
+            // If SAML is in use, at least one key must exist afterwards, even after a renewal.
+            if !current.saml_keys.is_empty() {
+                saml_keys_min = saml_keys_min.max(1);
+            }
+            // Usually the secret and the signing keys stay, and at most the SAML keys change.
+            if !change.renews_keys {
+                remove_saml_key(&mut current, &change.removed_saml_key);
+                if current.saml_keys.len() < saml_keys_min {
+                    let secret = self.service.node.secret(current.secret);
+                    let secret = secret.ok_or(ServiceError::SecretMissing)?;
+                    self.add_saml_keys(&mut current, saml_keys_min, &secret, threads)
+                        .await?;
+                }
+                return Ok(SsoConfiguration {
+                    issuer,
+                    appearance,
+                    site,
+                    ..current
+                });
+            }
             // The present secret encrypts the seeds of authenticator apps. Fetch it, so that
             // `earlier_secrets` can keep it; otherwise those seeds would be lost.
-            self.service.node.obtain_secret(stored.secret).await?;
-        }
-        let uses_saml = stored
-            .as_ref()
-            .is_some_and(|stored| !stored.saml_keys.is_empty());
-        // If SAML is in use, at least one key must exist afterwards, even after `renews_keys`.
-        let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
-        // Usually the secret and the signing keys stay, and at most the SAML keys change.
-        if !change.renews_keys
-            && let Some(mut current) = stored
-        {
-            if current.saml_keys.len() > 1 {
-                current
-                    .saml_keys
-                    .retain(|key| Certificate(key.public.clone()).id() != change.removed_saml_key);
-            }
-            if current.saml_keys.len() < saml_keys_min {
-                let secret = self.service.node.secret(current.secret);
-                let secret = secret.ok_or(ServiceError::SecretMissing)?;
-                self.add_saml_keys(&mut current, saml_keys_min, &secret, threads)
-                    .await?;
-            }
-            return Ok(SsoConfiguration {
-                issuer,
-                appearance,
-                site,
-                ..current
-            });
+            self.service.node.obtain_secret(current.secret).await?;
         }
         // This is the initial setup or a renewal, so generate a new secret and new keys.
         let mut random = Zeroizing::new([0; 32]);
@@ -330,6 +312,7 @@ impl Sso<'_> {
             return Err(SsoUpdateError::NoApp);
         }
         appearance.app_icons.insert(icon.app, icon.image.clone());
+        // Drop the icons of deleted apps, but only until the rest fit.
         for app in appearance.app_icons.keys().copied().collect::<Vec<_>>() {
             if !appearance.icons_fit() && view.object(&app)?.is_none() {
                 appearance.app_icons.remove(&app);
@@ -428,6 +411,7 @@ impl Sso<'_> {
             if view.login_epoch().ok()? == Revision(0) {
                 return None;
             }
+            // A replacement discards all keys, so the oldest one was published then or later.
             Some(view.sso_configuration().ok()??.keys.first()?.published)
         };
         replaced_at().is_some_and(|time| self.service.clock.now() < time.after(age_ms))
@@ -496,5 +480,30 @@ impl Sso<'_> {
             "single sign-on signing keys for {name}: {what}"
         );
         Ok(())
+    }
+}
+
+/// Returns the issuer URL after a change. Another URL replaces the stored one only if the request
+/// confirms that.
+fn choose_issuer(
+    stored: Option<&SsoConfiguration>,
+    change: &SsoUpdate,
+) -> Result<String, SsoUpdateError> {
+    match (stored, &change.issuer) {
+        (None, None) => Err(SsoUpdateError::NoIssuer),
+        (Some(stored), None) => Ok(stored.issuer.clone()),
+        (Some(stored), Some(new)) if new.as_str() != stored.issuer && !change.replaces_issuer => {
+            let issuer = stored.issuer.clone();
+            Err(SsoUpdateError::IssuerIsSet { issuer })
+        }
+        (_, Some(new)) => Ok(new.as_str().to_owned()),
+    }
+}
+
+/// Removes the SAML key with this id, unless it is the only one.
+fn remove_saml_key(configuration: &mut SsoConfiguration, id: &str) {
+    let keys = &mut configuration.saml_keys;
+    if keys.len() > 1 {
+        keys.retain(|key| Certificate(key.public.clone()).id() != id);
     }
 }

@@ -31,7 +31,7 @@ use quorid_storage::Fault;
 use self::error::{GrantError, GrantRefusal};
 use super::{
     AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp,
-    apis::{ApiCall, ScopedApi, api_scopes, named_api, stored_access},
+    apis::{ApiCall, ScopedApi, api_scopes, named_api},
     apps::to_sso_app,
     keycloak::{self, ScopeRequest},
     profile::Profile,
@@ -67,10 +67,11 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let app = &client.app;
+        // The first `?` is for a failed read, the second for a flow that the app may not use.
         flow_of(&grant).check_in(&self.service.node.read()?, &app.account)??;
         client.check_proof_for(&app.account)?;
-        // Box the futures that can propose a command: they are large, and most requests need none
-        // of them.
+        // The first three flows redeem a stored grant, and share the signing below. They box
+        // the futures that can propose a command, which are large and which most requests skip.
         let (redeemed, api) = match grant {
             OauthGrantToRedeem::AuthorizationCode {
                 code,
@@ -78,25 +79,10 @@ impl Sso<'_> {
                 verifier,
             } => {
                 let redirect_uri = redirect_uri.as_deref();
-                let mut code =
+                let code =
                     self.verify_code(issuer, app, code.expose(), redirect_uri, verifier.as_ref())?;
-                client.check_binding(code.proof_key.as_ref())?;
-                if app.registration.is_public {
-                    // A public app has no secret, so its grant is bound to its DPoP key, if it has
-                    // sent one.
-                    code.bind(client.proof_key.clone());
-                }
-                let apis = code.api.iter().chain(&code.further_apis);
-                let allowed: Vec<_> = apis.filter_map(stored_access).collect();
-                // Choose the API before redeeming, so that an invalid request does not use up the
-                // code.
-                let target = self.choose_target(client, request, allowed.iter())?;
-                let redeemed = Box::pin(self.redeem_code(caller, issuer, app, &code)).await?;
-                let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
-                if api.is_none() {
-                    self.check_names_no_api(client, request)?;
-                }
-                (redeemed, api)
+                self.redeem_code_for_client(caller, issuer, client, code, request)
+                    .await?
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
                 let request = &ScopeRequest::new(app, request).api_request;
@@ -156,7 +142,9 @@ impl Sso<'_> {
                 allowed.clone().find(has_scopes).or(allowed.next())
             }
         };
-        if let Some(api) = chosen.map_or(Ok(None), |access| view.object(&access.api))? {
+        if let Some(access) = chosen
+            && let Some(api) = view.object(&access.api)?
+        {
             client.check_proof_for(&api)?;
         }
         Ok(chosen)
@@ -237,9 +225,14 @@ impl Sso<'_> {
         active.map_err(|invalid| GrantError::Code(invalid.into()))
     }
 
-    /// Returns an API of a grant with the scopes that the user still has there, out of `narrowed`
-    /// if given, or else out of those that the login allowed. `refused` builds the error for a user
-    /// without access.
+    /// Decides which scopes the user still has at one API of a grant.
+    ///
+    /// - `allowed` is that API, with the scopes that the login allowed.
+    /// - `narrowed` replaces those scopes, if a refresh names the ones that it wants.
+    /// - `refused` builds the error that rejects the code or the refresh token itself.
+    ///
+    /// Returns `None` if the token will be for no API: `allowed` is `None`, or the user has no
+    /// access to an API that the login does not need.
     pub(super) fn api_of_grant(
         self,
         active: &ActiveGrant,
@@ -332,12 +325,7 @@ impl Sso<'_> {
             let grant = token.grant.as_ref();
             let has_scopes =
                 grant.is_some_and(|grant| scopes.is_subset(OauthScopeSet::parse(&grant.scopes)));
-            let has_apis = apis.iter().all(|LoginApi { api, scopes, .. }| {
-                let allowed = token.apis().find(|access| access.api == api.id);
-                allowed.is_some_and(|allowed| {
-                    scopes.iter().all(|scope| allowed.scopes.contains(scope))
-                })
-            });
+            let has_apis = apis.iter().all(|api| allows_api(&token, api));
             if has_scopes && has_apis && self.active_grant(&view, &token.id)?.is_ok() {
                 return Ok(true);
             }
@@ -381,7 +369,7 @@ impl Sso<'_> {
     }
 
     /// Reads a grant and checks that it is still valid. A valid result is cached until the revision
-    /// changes or its `certain_until` has passed.
+    /// changes, or until the passing of time could end the grant (`certain_until`).
     pub(super) fn active_grant(
         self,
         view: &ReadView,
@@ -418,6 +406,13 @@ impl Sso<'_> {
         cache.put(revision, *id, Arc::clone(&active));
         Ok(Ok(active))
     }
+}
+
+/// Whether a stored grant includes an API with all the requested scopes.
+fn allows_api(grant: &AccountToken, requested: &LoginApi) -> bool {
+    let LoginApi { api, scopes, .. } = requested;
+    let allowed = grant.apis().find(|access| access.api == api.id);
+    allowed.is_some_and(|allowed| scopes.iter().all(|scope| allowed.scopes.contains(scope)))
 }
 
 const fn flow_of(grant: &OauthGrantToRedeem) -> Flow {

@@ -21,10 +21,11 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         token_text: &str,
     ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
+        // A public app has no credential, so anybody can impersonate it. It may therefore not
+        // introspect a token that is bound to a DPoP `key`.
+        let is_public = client.credential.is_none();
         if let Some(refresh) = RefreshToken::parse(issuer, token_text) {
-            // A public app has no credential, so anybody can impersonate it. It may not introspect
-            // a token that is bound to a DPoP key.
-            if refresh.key.is_some() && client.credential.is_none() {
+            if is_public && refresh.key.is_some() {
                 return Ok(Err(GrantRefusal::Bound));
             }
             return self
@@ -37,16 +38,16 @@ impl Sso<'_> {
         let Some(access) = self.current_access(&claims).await? else {
             return Ok(Err(GrantRefusal::Ended));
         };
-        let keycloak = claims.keycloak.as_ref();
+        let keycloak_claims = claims.keycloak.as_ref();
         let may_introspect = access.is_held_by(&client.app.id)
             || access.is_addressed_to(client)
-            || keycloak.is_some_and(|token| keycloak::may_introspect(client, &token.audiences));
+            || keycloak_claims
+                .is_some_and(|token| keycloak::may_introspect(client, &token.audiences));
         if !may_introspect {
             return Ok(Err(GrantRefusal::OtherAudience));
         }
-        // Anybody can impersonate a public app, and would get claims for which userinfo requires a
-        // DPoP proof.
-        if claims.key.is_some() && client.credential.is_none() {
+        // An impersonator would get claims for which userinfo requires a DPoP proof.
+        if is_public && claims.key.is_some() {
             return Ok(Err(GrantRefusal::Bound));
         }
         // Drop the scopes and audiences that the account has lost since the token was signed.
@@ -54,6 +55,7 @@ impl Sso<'_> {
             in_token.scopes.clone_from(&current.scopes);
         }
         let user_claims = if let Some(KeycloakClaims { audiences, scopes }) = &mut claims.keycloak {
+            // `None` means that the client's tokens no longer have Keycloak's format.
             let Some(current) = access.keycloak_claims(&self.service.node.read()?)? else {
                 return Ok(Err(GrantRefusal::Ended));
             };
@@ -81,6 +83,7 @@ impl Sso<'_> {
         if active.grant.app != client.app.id {
             return Ok(Err(GrantRefusal::OtherApp));
         }
+        // The token is inactive if its app may no longer use refresh tokens.
         let may_refresh = Flow::RefreshToken.check_in(&self.service.node.read()?, &active.app)?;
         if let Err(refusal) = may_refresh {
             let invalid = InvalidGrant::Refused(refusal.into());

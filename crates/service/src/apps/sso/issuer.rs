@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use super::{Sso, tokens::VerifiedTokens};
 use crate::{Caller, DomainChange, Freshness, IfNotLeader, ServiceError};
 
-/// Context label with which private signing keys are encrypted by the cluster secret.
+/// Purpose under which private signing keys are encrypted with the cluster secret.
 pub(super) const PRIVATE_KEY: &str = "signing key";
 
 /// Purpose under which earlier cluster secrets are encrypted with the current one.
@@ -138,7 +138,8 @@ impl CurrentIssuer {
         }
     }
 
-    /// Key that signs for an app with this `saml_key`.
+    /// Key that signs for an app whose attribute `saml_key` is `id`. [`Issuer`] exposes only the
+    /// certificate, so that a stale issuer cannot sign.
     pub(super) fn saml_signing_key(&self, id: &str) -> Option<&(Certificate, Arc<JwtSigningKey>)> {
         self.saml_key(id)
     }
@@ -205,7 +206,10 @@ impl Sso<'_> {
     #[doc(hidden)]
     #[must_use]
     pub fn planted_issuer(self) -> Option<CurrentIssuer> {
-        is_planted(PlantedBug::SecretSkipsBarrier).then(|| self.issuer_behind_barrier().ok())?
+        if !is_planted(PlantedBug::SecretSkipsBarrier) {
+            return None;
+        }
+        self.issuer_behind_barrier().ok()
     }
 
     /// Treats the local issuer as current. The caller must have passed a read barrier.
@@ -222,6 +226,8 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let revision = view.revision()?;
         let mut cached = self.service.sso.issuer.0.lock();
+        // The cached issuer is valid if nothing has changed since the last check, which saves a
+        // read, or if the changes have not touched the configuration.
         if let Some((checked_at, issuer)) = &mut *cached
             && (*checked_at == revision || view.sso_version()? == Some(issuer.version))
         {
@@ -286,7 +292,7 @@ fn decrypt_issuer(
             .map(Arc::new)
             .map_err(IssuerError::SigningKey)
     };
-    let signing_key = |algorithm: JwtSigningAlgorithm| {
+    let decrypt_active = |algorithm: JwtSigningAlgorithm| {
         stored
             .signing_key(algorithm.as_str())
             .map(|key| decrypt(key, algorithm))
@@ -297,8 +303,8 @@ fn decrypt_issuer(
         let private = decrypt(key, JwtSigningAlgorithm::Rs256)?;
         saml_keys.push((Certificate(key.public.clone()), private));
     }
-    let rs256_key = signing_key(JwtSigningAlgorithm::Rs256)?;
-    let es256_key = signing_key(JwtSigningAlgorithm::Es256)?;
+    let rs256_key = decrypt_active(JwtSigningAlgorithm::Rs256)?;
+    let es256_key = decrypt_active(JwtSigningAlgorithm::Es256)?;
     let public_keys = stored
         .keys
         .iter()

@@ -4,8 +4,9 @@
 //! *custom* scope is one that OpenID Connect does not define.
 
 use quorid_directory::{
-    API_ADDRESS, DEFAULT_SCOPE, DirectoryObject, INTROSPECTS_OWN_AUDIENCE, KEYCLOAK_SOURCE,
-    MANAGED_BY, OPTIONAL_SCOPE, OauthAppGrant, ObjectId, ObjectView as _, TOKEN_FORMAT, WEB_ORIGIN,
+    API_ADDRESS, AttributeNumber, DEFAULT_SCOPE, DirectoryObject, INTROSPECTS_OWN_AUDIENCE,
+    KEYCLOAK_SOURCE, MANAGED_BY, OPTIONAL_SCOPE, OauthAppGrant, ObjectId, ObjectView as _,
+    TOKEN_FORMAT, WEB_ORIGIN,
     access::entitlements::{Entitlements, split_condition},
     client::has_keycloak_format,
 };
@@ -44,39 +45,31 @@ impl ScopeRequest {
                 api_request: request.clone(),
             };
         }
-        // A value may begin with a `[condition]`, which is not part of the name.
-        let scope_names = |attribute| {
-            let values = app.account.texts(attribute);
-            values.map(|value| split_condition(value).1)
-        };
-        let is_custom = |name: &str| OauthScopeSet::parse(name).is_empty();
-        let is_assigned = |name: &str| {
-            scope_names(DEFAULT_SCOPE)
-                .chain(scope_names(OPTIONAL_SCOPE))
-                .any(|assigned| assigned == name)
-        };
+        let defaults = || scope_names(&app.account, DEFAULT_SCOPE);
+        let optionals = || scope_names(&app.account, OPTIONAL_SCOPE);
+        let is_assigned = |scope: &str| defaults().chain(optionals()).any(|name| name == scope);
+
         let mut optional = request.scopes.clone();
-        optional.retain(|scope| {
-            is_custom(scope) && scope_names(OPTIONAL_SCOPE).any(|assigned| assigned == scope)
-        });
+        optional.retain(|scope| is_custom(scope) && optionals().any(|name| name == scope));
         optional.sort();
         optional.dedup();
+
         // Assigned custom scopes belong to the client, so they must not select an API.
         let mut api_request = request.clone();
         api_request
             .scopes
             .retain(|scope| !(is_custom(scope) && is_assigned(scope)));
-        let defaults =
-            scope_names(DEFAULT_SCOPE).flat_map(|name| OauthScopeSet::parse(name).iter());
-        // Only these default scopes are added unrequested. The others would release more data than
-        // Keycloak's scopes of the same names.
-        let defaults = defaults.filter(|scope| {
+
+        // The identity scopes are those that are both requested and assigned, plus three defaults.
+        // Other defaults would release more data than Keycloak's scopes of the same names.
+        let unrequested = defaults().flat_map(|name| OauthScopeSet::parse(name).iter());
+        let unrequested = unrequested.filter(|scope| {
             [OauthScope::Profile, OauthScope::Email, OauthScope::Phone].contains(scope)
         });
         let is_permitted =
             |scope: &OauthScope| *scope == OauthScope::Openid || is_assigned(scope.as_str());
         let requested = request.identity_scopes().iter().filter(is_permitted);
-        let identity = requested.chain(defaults).collect();
+        let identity = requested.chain(unrequested).collect();
         Self {
             identity: app.registration.possible_scopes(identity),
             optional,
@@ -97,7 +90,8 @@ impl ScopeRequest {
 
 impl SsoApp {
     /// Whether scripts of this origin may send token requests with credentials, as keycloak-js
-    /// does.
+    /// does. An app opts in with Keycloak's format or with any `web_origin`. The origins of its
+    /// redirect URIs are then allowed too.
     #[must_use]
     pub fn has_web_origin(&self, origin: &str) -> bool {
         let web_origins = || self.account.texts(WEB_ORIGIN);
@@ -119,7 +113,8 @@ impl Sso<'_> {
             let migrated_from = client.text(MANAGED_BY).strip_prefix(KEYCLOAK_SOURCE);
             migrated_from.is_none_or(|name| name == realm)
         };
-        // Try one client before reading many, because the first nearly always matches.
+        // Try one client before reading many, because the first nearly always matches. The empty
+        // prefix selects every client that has a token format.
         for limit in [1, CLIENTS_MAX] {
             for id in view.holders_with_prefix(TOKEN_FORMAT, "", limit)? {
                 if view.object(&id)?.is_some_and(|client| is_in_realm(&client)) {
@@ -175,10 +170,10 @@ impl Access {
                 audiences.push(audience);
             }
         }
-        // Leave out the OpenID Connect scopes, which the request has already determined.
+        // Leave out the OpenID Connect scopes, which the request has already determined, and names
+        // with a space, which would read as several scopes.
         let scopes = entitlements.scopes.into_iter();
-        let scopes =
-            scopes.filter(|name| !name.contains(' ') && OauthScopeSet::parse(name).is_empty());
+        let scopes = scopes.filter(|name| !name.contains(' ') && is_custom(name));
         Ok(Some(KeycloakClaims {
             audiences,
             scopes: scopes.collect(),
@@ -209,6 +204,16 @@ pub(super) fn may_introspect(client: &AuthenticatedClient, audiences: &[String])
     client.credential.is_some()
         && has_keycloak_format(account)
         && (!account.is_set(INTROSPECTS_OWN_AUDIENCE) || audiences.contains(client_id))
+}
+
+/// The scopes in a client's attribute, without the `[condition]` with which a value may begin.
+fn scope_names(client: &DirectoryObject, attribute: AttributeNumber) -> impl Iterator<Item = &str> {
+    let values = client.texts(attribute);
+    values.map(|value| split_condition(value).1)
+}
+
+fn is_custom(scope: &str) -> bool {
+    OauthScopeSet::parse(scope).is_empty()
 }
 
 fn join_scopes(identity: OauthScopeSet, optional: &[String]) -> String {

@@ -14,6 +14,8 @@ const CONSENT_MS: u64 = 2 * 60 * 1_000;
 impl SsoApp {
     /// Makes a request require the weakest of the levels that it names. Unknown names are ignored,
     /// but an essential request fails if it names no known level.
+    ///
+    /// The known names move from `request.acr_values`, as the app sent them, to `request.levels`.
     pub fn apply_levels(&self, request: &mut AuthorizationRequest) -> Result<(), OauthError> {
         let Some(weakest) = Level::weakest(&self.account, &request.acr_values) else {
             if request.is_acr_essential {
@@ -62,13 +64,15 @@ impl Sso<'_> {
             strength = Strength::Mfa;
         }
         let mut age_ms = self.service.clock.now().0.saturating_sub(user.logged_in.0);
-        if user.logged_in.0 >= pending.received_at_ms {
+        let logged_in_for_request = user.logged_in.0 >= pending.received_at_ms;
+        if logged_in_for_request {
             age_ms = age_ms.saturating_sub(CONSENT_MS);
         }
-        // Gives the age of the login for a level of the `required` strength. What the user did not
-        // present at this login, because a provider or this browser was remembered, is never recent
-        // enough.
+        // Gives the age of the login for a level of the `required` strength. The age is infinite if
+        // the user skipped a step that the level needs.
         let age_s = |required| {
+            // In a silent login, an identity provider may have asked for nothing. In a remembered
+            // browser, the user skipped only MFA.
             let is_skipped = user.login.is_silent()
                 || (user.login.is_remembered() && required > Strength::Password);
             if is_skipped {

@@ -30,6 +30,7 @@ pub(super) fn add(
         return;
     }
     let entitlements = Entitlements::new(&profile.applicant, service, requested_scopes);
+    // Keep the `path=template` values whose `[condition]`, if any, this request meets.
     let mapped: Vec<_> = entitlements.select(service.texts(MAPPED_CLAIM)).collect();
     let templates = mapped.iter().copied().chain(service.texts(SAML_ATTRIBUTE));
     for name in templates.filter_map(placeholder) {
@@ -70,47 +71,50 @@ fn read_source(
     entitlements: &Entitlements,
 ) -> Option<Value> {
     let account = profile.account();
-    let list = |texts: BTreeSet<String>| (!texts.is_empty()).then(|| json!(texts));
-    let roles = |is_wanted: &dyn Fn(Option<&str>) -> bool| {
+    let non_empty_list = |texts: BTreeSet<String>| (!texts.is_empty()).then(|| json!(texts));
+    // Lists the roles whose client id passes `is_wanted`. A realm role has no client id.
+    let role_names = |is_wanted: &dyn Fn(Option<&str>) -> bool| {
         let roles = entitlements
             .roles
             .iter()
             .filter(|role| is_wanted(role.client.as_deref()));
-        list(roles.map(|role| role.name.clone()).collect())
+        non_empty_list(roles.map(|role| role.name.clone()).collect())
     };
     let paths = profile.applicant.group_paths().iter();
-    let values = |name| {
-        let row = profile.schema.by_name(name).ok();
-        row.into_iter()
-            .flat_map(|row| account.values(row.number))
+    let attribute_values = |name| {
+        let definition = profile.schema.by_name(name).ok();
+        definition
+            .into_iter()
+            .flat_map(|definition| account.values(definition.number))
             .map(ToString::to_string)
     };
     match source {
-        Source::RealmRoles => roles(&|client| client.is_none()),
-        Source::ClientRoles(None) => roles(&|client| client.is_some()),
-        Source::ClientRoles(id) => roles(&|client| client == id),
+        Source::RealmRoles => role_names(&|client| client.is_none()),
+        Source::ClientRoles(None) => role_names(&|client| client.is_some()),
+        Source::ClientRoles(id) => role_names(&|client| client == id),
         Source::ResourceAccess => {
             let clients = entitlements.roles.iter().map(|role| role.client.as_deref());
             let mut access = Map::new();
             for id in clients.flatten().collect::<BTreeSet<_>>() {
-                let roles = roles(&|client| client == Some(id));
+                let roles = role_names(&|client| client == Some(id));
                 access.insert(id.to_owned(), json!({ "roles": roles }));
             }
             (!access.is_empty()).then_some(Value::Object(access))
         }
-        Source::GroupPaths => list(paths.map(|path| unescape(path)).collect()),
+        Source::GroupPaths => non_empty_list(paths.map(|path| unescape(path)).collect()),
         Source::DirectGroups => {
             let names = paths.filter_map(|path| path.rsplit('/').next());
-            list(names.map(unescape).collect())
+            non_empty_list(names.map(unescape).collect())
         }
         Source::Machine => {
             (account.kind == ObjectKind::Service).then(|| json!(primary_id(account)))
         }
-        Source::First(name) => values(name).next().map(Value::from),
-        Source::All(name) => Some(values(name).collect::<Vec<_>>())
-            .filter(|all| !all.is_empty())
-            .map(Value::from),
-        Source::Json(name) => serde_json::from_str(&values(name).next()?).ok(),
+        Source::First(name) => attribute_values(name).next().map(Value::from),
+        Source::All(name) => {
+            let all: Vec<_> = attribute_values(name).collect();
+            (!all.is_empty()).then(|| Value::from(all))
+        }
+        Source::Json(name) => serde_json::from_str(&attribute_values(name).next()?).ok(),
     }
 }
 
@@ -120,37 +124,42 @@ fn evaluate(template: &str, sources: &Map<String, Value>) -> Value {
     let Some(claim) = placeholder(template) else {
         return serde_json::from_str(template).unwrap_or_else(|_| template.into());
     };
+    let is_only_placeholder = template.len() == claim.len() + "{}".len();
     match sources.get(claim) {
         None => Value::Null,
         // A template that is only a placeholder keeps the type of its claim.
-        Some(source) if template.len() == claim.len() + 2 => source.clone(),
+        Some(source) if is_only_placeholder => source.clone(),
         // Text around the placeholder gives a list of texts for a list, and otherwise one text.
         Some(list @ Value::Array(_)) => fill_template(template, |_| texts(list)).into(),
         Some(single) => fill_template(template, |_| texts(single)).concat().into(),
     }
 }
 
-/// Inserts a claim at `path`. Different values for the same path are merged into a list. If a value
-/// and an object collide, the first one wins.
+/// Inserts a claim at `path`, and creates the objects that lead there. The claim is dropped if one
+/// of those names already has a value that is not an object.
 fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
     let Some((name, rest)) = path.split_first() else {
         return;
     };
     if rest.is_empty() {
-        let existing = claims.entry(name).or_insert(Value::Null);
-        if existing.is_null() {
-            *existing = value;
-        } else if !existing.is_object() && !value.is_null() && *existing != value {
-            let mut all = items(existing.take());
-            let mut added = items(value);
-            added.retain(|item| !all.contains(item));
-            all.append(&mut added);
-            *existing = all.into();
-        }
+        merge(claims.entry(name).or_insert(Value::Null), value);
     } else if !value.is_null()
         && let Value::Object(inner) = claims.entry(name).or_insert_with(|| Map::new().into())
     {
         insert(inner, rest, value);
+    }
+}
+
+/// Adds a value to a claim. Different values form a list, but an existing object stays as it is.
+fn merge(existing: &mut Value, value: Value) {
+    if existing.is_null() {
+        *existing = value;
+    } else if !existing.is_object() && !value.is_null() && *existing != value {
+        let mut all = items(existing.take());
+        let mut added = items(value);
+        added.retain(|item| !all.contains(item));
+        all.append(&mut added);
+        *existing = all.into();
     }
 }
 

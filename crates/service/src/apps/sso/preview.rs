@@ -70,7 +70,7 @@ impl Sso<'_> {
         else {
             return AtRevision::read_from(&view, refusal("single sign-on is not set up"));
         };
-        let preview = match self.simulate_login(&view, &issuer, app, account, &request) {
+        let preview = match self.simulate_request(&view, &issuer, app, account, &request) {
             Ok(preview) => preview,
             Err(GrantError::Failed(error)) => return Err(error),
             Err(error) => refusal(error),
@@ -78,7 +78,9 @@ impl Sso<'_> {
         AtRevision::read_from(&view, preview)
     }
 
-    fn simulate_login(
+    /// Takes the steps of a user's login, or of the client credentials grant. A denial comes back
+    /// as a preview if its text should name the account or the app, and otherwise as an error.
+    fn simulate_request(
         self,
         view: &ReadView,
         issuer: &OidcIssuerUrl,
@@ -87,7 +89,8 @@ impl Sso<'_> {
         request: &PreviewRequest,
     ) -> Result<Preview, GrantError> {
         let app = to_sso_app(app);
-        // Pretend that the client has authenticated. The preview omits the credential's id.
+        // Pretend that the client has authenticated. The empty ids and the revision here and below
+        // are placeholders for `VARYING_CLAIMS`, which the preview omits.
         let client = AuthenticatedClient {
             credential: (!app.registration.is_public).then(String::new),
             credential_until: Time::NEVER,
@@ -96,15 +99,15 @@ impl Sso<'_> {
             proof_key: None,
         };
         let app = &client.app;
-        let name = account.username().to_owned();
+        let username = account.username().to_owned();
         // Naming the app as the account previews the client credentials grant.
         if account.id == app.id {
             let api_request = ApiRequest::new(&request.scope, &request.resource);
             return match self.machine_access(&client, &api_request) {
                 Err(GrantError::Api(why @ Refusal::ClientDisabled)) => {
-                    Ok(explain_denial(why, &name, app))
+                    Ok(explain_denial(why, &username, app))
                 }
-                access => claims(view, issuer, &client, &access?),
+                access => preview_access(view, issuer, &client, &access?),
             };
         }
         // Otherwise take the steps of a user's login: choose the API, then decide on access.
@@ -113,14 +116,14 @@ impl Sso<'_> {
         let api_request = ApiRequest::new(scope.unwrap_or(DEFAULT_SCOPES), &request.resource);
         let requested = ScopeRequest::new(app, &api_request);
         let chosen_api = match self.choose_login_api(app, flow, &requested.api_request) {
-            Err(GrantError::Flow(why)) => return Ok(explain_denial(why.into(), &name, app)),
+            Err(GrantError::Flow(why)) => return Ok(explain_denial(why.into(), &username, app)),
             result => result?,
         };
         let profile = self.profile(view, account)?;
         let (admission, api) =
             match self.decide_login(view, app, flow, chosen_api.as_ref(), &profile)? {
                 Ok(admitted) => admitted,
-                Err(LoginRefusal::App(why)) => return Ok(explain_denial(why, &name, app)),
+                Err(LoginRefusal::App(why)) => return Ok(explain_denial(why, &username, app)),
                 Err(LoginRefusal::Api(why)) => return Err(why.into()),
             };
         let access = Access {
@@ -141,7 +144,7 @@ impl Sso<'_> {
         };
         Ok(Preview {
             requirements: requirements(view, &access)?,
-            ..claims(view, issuer, &client, &access)?
+            ..preview_access(view, issuer, &client, &access)?
         })
     }
 }
@@ -166,7 +169,7 @@ fn explain_denial(why: Refusal, account: &str, app: &SsoApp) -> Preview {
 }
 
 /// The preview of a successful request: the claims of its tokens, or its SAML assertion.
-fn claims(
+fn preview_access(
     view: &ReadView,
     issuer: &OidcIssuerUrl,
     client: &AuthenticatedClient,
@@ -183,7 +186,7 @@ fn claims(
             ..Preview::default()
         });
     }
-    let (mut access_token, _) = access.embedded_account_claims();
+    let (mut access_token, _memberships_end) = access.embedded_account_claims();
     access_token.extend(access.protocol_claims(view, client)?.claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
     let is_user = access.profile.account().id != access.app.id;

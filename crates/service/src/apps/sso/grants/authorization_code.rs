@@ -10,7 +10,7 @@ use quorid_directory::{
     levels::Level,
 };
 use quorid_oidc::{
-    AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, OauthScopeSet,
+    ApiRequest, AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, OauthScopeSet,
     PendingAuthorization, ProofKey, SecretFromOauthClient,
 };
 
@@ -18,20 +18,15 @@ use super::error::{GrantError, GrantRefusal};
 use crate::{
     Caller, SessionUser,
     apps::sso::{
-        CurrentIssuer, Issuer, LoginApi, Sso, SsoApp, apis::stored_access, refresh_text,
+        AuthenticatedClient, CurrentIssuer, Issuer, LoginApi, Sso, SsoApp,
+        apis::{ScopedApi, stored_access},
+        refresh_text,
         tokens::Redemption,
     },
 };
 
 /// Authorization code that has passed [`Sso::verify_code`]. Only such a code can be redeemed.
 pub struct VerifiedCode(AuthorizationCode);
-
-impl VerifiedCode {
-    /// Binds the code to a DPoP key, so that only its holder can retry the redemption.
-    pub(super) fn bind(&mut self, key: Option<ProofKey>) {
-        self.0.proof_key = key;
-    }
-}
 
 impl Deref for VerifiedCode {
     type Target = AuthorizationCode;
@@ -85,6 +80,7 @@ impl Sso<'_> {
         if request.is_acr_essential || !Level::has_plain_acr(level, &request.levels) {
             level.clone_into(&mut code.acr);
         }
+        // The first API is stored apart from the additional ones.
         code.api = apis.next();
         code.further_apis = apis.collect();
         code.seal(&issuer.secret, self.service.random_bytes())
@@ -109,6 +105,34 @@ impl Sso<'_> {
         Ok(VerifiedCode(code))
     }
 
+    /// Redeems the code of a token request. Also returns the API that the access token is for.
+    pub(super) async fn redeem_code_for_client(
+        self,
+        caller: &Caller,
+        issuer: &CurrentIssuer,
+        client: &AuthenticatedClient,
+        mut code: VerifiedCode,
+        request: &ApiRequest,
+    ) -> Result<(Redemption, Option<ScopedApi>), GrantError> {
+        let app = &client.app;
+        client.check_binding(code.proof_key.as_ref())?;
+        if app.registration.is_public {
+            // A public app has no secret, so its grant is bound to its DPoP key, if it has sent
+            // one. Only the holder of that key can then retry the redemption.
+            code.0.proof_key.clone_from(&client.proof_key);
+        }
+        let apis = code.api.iter().chain(&code.further_apis);
+        let allowed: Vec<_> = apis.filter_map(stored_access).collect();
+        // Choose the API before redeeming, so that an invalid request does not use up the code.
+        let target = self.choose_target(client, request, allowed.iter())?;
+        let redeemed = Box::pin(self.redeem_code(caller, issuer, app, &code)).await?;
+        let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
+        if api.is_none() {
+            self.check_names_no_api(client, request)?;
+        }
+        Ok((redeemed, api))
+    }
+
     /// Redeems a verified code: creates a grant that gives the app access to the user's data.
     ///
     /// Ids and secrets are derived from the code, so two servers that get it create only one grant.
@@ -121,13 +145,13 @@ impl Sso<'_> {
         app: &SsoApp,
         code: &VerifiedCode,
     ) -> Result<Redemption, GrantError> {
-        let (account, session, mut request) = parse_ids(code).ok_or(GrantError::DamagedCode)?;
+        let (account, session, mut request_id) = parse_ids(code).ok_or(GrantError::DamagedCode)?;
         if is_planted(PlantedBug::CodeRedeemedAgain) {
-            request = self.service.new_request_id();
+            request_id = self.service.new_request_id();
         }
-        let id = issuer.derive_id("grant id", request.as_bytes());
+        let id = issuer.derive_id("grant id", request_id.as_bytes());
         let key = code.proof_key.as_ref().map_or("", ProofKey::as_str);
-        let seed = [request.as_bytes(), key.as_bytes()].concat();
+        let seed = [request_id.as_bytes(), key.as_bytes()].concat();
         let secret = issuer.derive_secret("refresh token", &seed);
         // Take the time before proposing, so that a slow proposal does not make a retry look like a
         // stolen code.
@@ -140,8 +164,10 @@ impl Sso<'_> {
         grant.additional_apis = code.further_apis.iter().filter_map(stored_access).collect();
         let token = self.refreshable_grant(app, (id, &secret), grant, api)?;
         let active = self
-            .store_grant(caller, (session, account), Some(request), token)
+            .store_grant(caller, (session, account), Some(request_id), token)
             .await?;
+        // A request id is executed only once. So if the code was redeemed before, `active` is the
+        // grant from that time, and the next two checks decide whether this is a harmless retry.
         if !active.token.allows_retry(GrantState::Redeemed, received_at) {
             self.end_login(caller, &active.token).await?;
             return Err(GrantError::Code(GrantRefusal::Reused));

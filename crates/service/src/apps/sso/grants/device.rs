@@ -1,10 +1,12 @@
 //! Logins for devices without a browser (RFC 8628). The device shows a code, and a user approves
 //! the login in a browser on another machine.
 //!
-//! For each device that waits for a login, the directory stores a token of the device's app. When a
-//! user approves the login, a grant takes its place. The id and the secret of the grant are derived
-//! from the random digest of that token, which the device code carries, so that every server can
-//! find the grant.
+//! 1. The device gets two codes: a short *user code* to show, and an encrypted *device code* to
+//!    poll with. The directory stores the *pending login* as a token of the device's app, under an
+//!    id that is derived from the user code.
+//! 2. A user enters the user code. If they approve, a grant replaces the pending login.
+//! 3. The device redeems the grant. Its id and secret are derived from the random digest of the
+//!    pending login, which the device code carries, so every server can find it.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -109,8 +111,8 @@ impl Sso<'_> {
             digest,
             purpose: TokenPurpose::DeviceLogin,
             scope: TokenScope::Read,
-            // Parsing cannot fail here: even the list of all OAuth scopes fits into a token's
-            // label.
+            // The label stores the requested scopes for `decide_device_login`. Parsing cannot fail:
+            // even the list of all OAuth scopes fits into it.
             label: TokenLabel::parse(&scopes.to_string()).unwrap_or_default(),
             lifetime_ms: Some(OauthAppGrant::DEVICE_CODE_MS),
             grant: None,
@@ -239,13 +241,13 @@ impl Sso<'_> {
             .node
             .read()?
             .token(&pending_id(issuer, &code))?;
-        let (grant, secret) = derived_grant(issuer, digest.as_bytes());
-        if let Ok(active) = self.find_grant(&grant).await?
+        let (grant_id, secret) = derived_grant(issuer, digest.as_bytes());
+        if let Ok(active) = self.find_grant(&grant_id).await?
             && active.grant.app == app.id
         {
-            // A refused request must not use up the code.
+            // Only check the requested API here, so that a denied request does not use up the code.
             self.choose_target(client, request, active.token.apis())?;
-            let operation = Operation::RedeemGrant { grant };
+            let operation = Operation::RedeemGrant { grant: grant_id };
             self.use_up(caller, operation, GrantError::DeviceCode)
                 .await?;
             return Ok(Redemption {
@@ -255,9 +257,10 @@ impl Sso<'_> {
                 active,
             });
         }
-        let is_own = |token: &AccountToken| token.account == app.id && !token.is_expired(now);
+        // There is no grant to redeem, so the pending login decides the error.
+        let is_valid = |token: &AccountToken| token.account == app.id && !token.is_expired(now);
         let polls = &self.service.sso.device_polls;
-        Err(match pending.filter(is_own) {
+        Err(match pending.filter(is_valid) {
             None => GrantError::DeviceCode(GrantRefusal::Expired),
             // `decide_device_login` marks a denied login as used.
             Some(token) if token.used_at.is_some() => GrantError::Denied,
@@ -267,7 +270,7 @@ impl Sso<'_> {
     }
 }
 
-/// Decrypts a device code of this app.
+/// Decrypts a device code of this app. Returns the user code and the digest of the pending login.
 fn open_device_code(
     issuer: &CurrentIssuer,
     app: &SsoApp,
@@ -282,7 +285,7 @@ fn open_device_code(
     Some((code, TokenSecretDigest::from_bytes(content.digest)))
 }
 
-/// Derives the id and the refresh token of a device's grant.
+/// Derives the id of a device's grant and the secret of its refresh token.
 fn derived_grant(issuer: &CurrentIssuer, seed: &[u8]) -> (TokenId, TokenSecret) {
     let secret = issuer.derive_secret("device refresh token", seed);
     (issuer.derive_id("device grant", seed), secret)

@@ -39,9 +39,9 @@ impl Sso<'_> {
         // Check the binding first, so that a rotated token sent without its key does not count as a
         // reuse.
         client.check_binding(sent.key.as_ref())?;
-        let token = sent.presented;
+        let presented = sent.presented;
         let mut active = self
-            .find_grant(&token.id)
+            .find_grant(&presented.id)
             .await?
             .map_err(|invalid| refused(invalid.into()))?;
         if active.grant.app != app.id {
@@ -50,43 +50,16 @@ impl Sso<'_> {
         if !sent.was_issued(issuer, &active.token) {
             return Err(refused(GrantRefusal::WrongSecret));
         }
-        // The scopes are checked first, so that a refused request does not use up the token.
-        let granted = OauthScopeSet::parse(&active.grant.scopes);
-        if granted.contains(OauthScope::OfflineAccess)
-            && !may_be_offline(&active.profile, &app.account)
-        {
-            return Err(refused(GrantRefusal::NotOffline));
-        }
-        let scopes = requested_scopes.unwrap_or(granted);
-        let allowed = self.choose_target(client, request, active.token.apis())?;
-        // The new token must be usable at an API or the userinfo endpoint.
-        if scopes.is_empty() && allowed.is_none() {
-            return Err(GrantError::Scopes);
-        }
-        // A refresh can narrow the scopes, but never widen them.
-        if !scopes.is_subset(granted) {
-            return Err(GrantError::Scopes);
-        }
-        let narrowed_api_scopes = narrow_api_scopes(client, request, &active, allowed)?;
-        let mut api = self.api_of_grant(&active, allowed, narrowed_api_scopes, refused)?;
-        if api.is_none() {
-            self.check_names_no_api(client, request)?;
-        }
-        // The user has lost access to the default API of a login for several, so try the others.
-        if api.is_none() && !active.grant.additional_apis.is_empty() {
-            api = self.remaining_api(client, &active)?;
-            if api.is_none() && scopes.is_empty() {
-                return Err(GrantError::OtherTarget);
-            }
-        }
+        // Check the scopes before the rotation, so that a denied request does not use up the token.
+        let (scopes, api) = self.refreshed_access(client, &active, requested_scopes, request)?;
         // `was_issued` may also accept a token that has been replaced. So check that the grant's
         // current secret is the presented one or, for a public app, its successor.
-        let mut expected_digest = token.digest;
+        let mut expected_digest = presented.digest;
         if app.registration.is_public {
-            let next = next_secret(issuer, &token.digest);
-            active = Box::pin(self.replace_refresh_token(caller, &token, &next)).await?;
+            let next = next_secret(issuer, &presented.digest);
+            active = Box::pin(self.replace_refresh_token(caller, &presented, &next)).await?;
             expected_digest = next.digest();
-            refresh_token = refresh_text::issue(issuer, token.id, &next);
+            refresh_token = refresh_text::issue(issuer, presented.id, &next);
         }
         // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
         if active.token.digest != expected_digest {
@@ -100,6 +73,47 @@ impl Sso<'_> {
             refresh_token,
         };
         Ok((redeemed, api))
+    }
+
+    /// Decides the OpenID Connect scopes and the API of the new access token.
+    fn refreshed_access(
+        self,
+        client: &AuthenticatedClient,
+        active: &ActiveGrant,
+        requested_scopes: Option<OauthScopeSet>,
+        request: &ApiRequest,
+    ) -> Result<(OauthScopeSet, Option<ScopedApi>), GrantError> {
+        let refused = GrantError::RefreshToken;
+        let granted = OauthScopeSet::parse(&active.grant.scopes);
+        if granted.contains(OauthScope::OfflineAccess)
+            && !may_be_offline(&active.profile, &client.app.account)
+        {
+            return Err(refused(GrantRefusal::NotOffline));
+        }
+        let scopes = requested_scopes.unwrap_or(granted);
+        let target = self.choose_target(client, request, active.token.apis())?;
+        // The new token must be usable at an API or the userinfo endpoint.
+        if scopes.is_empty() && target.is_none() {
+            return Err(GrantError::Scopes);
+        }
+        // A refresh can narrow the scopes, but never widen them.
+        if !scopes.is_subset(granted) {
+            return Err(GrantError::Scopes);
+        }
+        let narrowed = narrow_api_scopes(client, request, active, target)?;
+        if let Some(api) = self.api_of_grant(active, target, narrowed, refused)? {
+            return Ok((scopes, Some(api)));
+        }
+        // The grant has no API, or the user has no access to `target`, which is optional.
+        self.check_names_no_api(client, request)?;
+        if active.grant.additional_apis.is_empty() {
+            return Ok((scopes, None));
+        }
+        let fallback = self.remaining_api(client, active)?;
+        if fallback.is_none() && scopes.is_empty() {
+            return Err(GrantError::OtherTarget);
+        }
+        Ok((scopes, fallback))
     }
 
     /// The first API of a login that the user may still call.
@@ -139,7 +153,8 @@ impl Sso<'_> {
     }
 }
 
-/// Returns the requested scopes of the `target` API, or `None` if the request names none of them.
+/// Returns the scopes of the `target` API that a refresh asks for. `None` keeps those of the login:
+/// the app calls no APIs, the request has no API scopes, or the grant has none for `target`.
 fn narrow_api_scopes(
     client: &AuthenticatedClient,
     request: &ApiRequest,

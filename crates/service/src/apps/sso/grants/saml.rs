@@ -18,7 +18,7 @@ use quorid_saml::{
 
 use self::attributes::Attributes;
 pub(in crate::apps::sso) use self::attributes::preview;
-use super::{error::GrantError, grant_token};
+use super::{ActiveGrant, error::GrantError, grant_token};
 use crate::{
     Caller, ServiceError, SessionUser,
     apps::sso::{CurrentIssuer, Issuer, Sso, SsoApp, access::expiry},
@@ -64,6 +64,7 @@ impl SsoApp {
             has_subject: !app.values(SUBJECT).is_empty(),
             is_strict: app.is_set(SAML_STRICT),
             relay_state: app.text(SAML_RELAY_STATE),
+            // Not an OAuth scope: the domain in values such as `ana@example.org`.
             scope: app.text(SAML_SCOPE),
             key: app.text(SAML_KEY),
             levels: Level::all(app).map(|level| level.name).collect(),
@@ -124,7 +125,7 @@ impl Sso<'_> {
             .saml_signing_key(app.account.text(SAML_KEY))
             .cloned()
             .ok_or(SamlError::NoKey)?;
-        let account = user.account.id;
+        let user_id = user.account.id;
         // Store a grant first. That also checks that the user has access to the app.
         let seed = self.service.random_bytes::<16>();
         let grant_id = issuer.derive_id("grant id", &seed);
@@ -145,23 +146,13 @@ impl Sso<'_> {
             grant,
         );
         let active = self
-            .store_grant(caller, (user.session, account), None, token)
+            .store_grant(caller, (user.session, user_id), None, token)
             .await?;
 
         // Build the assertion from the stored grant, and sign it.
-        let app_account = &*active.app;
         let now_ms = self.service.clock.now().0;
-        let attributes = Attributes::new(app_account, &active.user, &account);
-        let claimed_until = active.profile.claimed_until(attributes.groups);
-        // The app's session ends with the user's access, the user's session, or the app's own
-        // lifetime, whichever comes first.
-        let mut session_end = claimed_until.min(active.valid.admission.until);
-        if let Some(session) = &active.valid.session {
-            session_end = session_end.min(expiry(session));
-        }
-        if app_account.texts(ID_TOKEN_LIFETIME).next().is_some() {
-            session_end = session_end.min(Time(now_ms + app.id_token_lifetime_ms));
-        }
+        let attributes = Attributes::new(&active.app, &active.user, &user_id);
+        let session_end = app_session_end(app, &active, attributes.groups, now_ms);
         let (format, name) = if saml.is_transient {
             (NameFormat::Transient, transient_name(issuer, grant_id))
         } else {
@@ -176,7 +167,7 @@ impl Sso<'_> {
             name: (format, &name),
             attributes: &attributes.values,
             context: level.unwrap_or_else(|| {
-                let amr = self.authentication_methods(app, active.token.login, &account);
+                let amr = self.authentication_methods(app, active.token.login, &user_id);
                 authn_context(amr.contains(&"mfa"))
             }),
             session: &session_index,
@@ -189,6 +180,21 @@ impl Sso<'_> {
         let signed = self.service.signer.run(caller.source(), sign).await;
         Ok(signed.map_err(GrantError::from)??)
     }
+}
+
+/// The time at which the app must end its session. That is the earliest expiry of: a membership in
+/// the `groups` that the assertion names, the user's access, the user's session, and the app's ID
+/// token lifetime, if an admin has set one.
+fn app_session_end(app: &SsoApp, active: &ActiveGrant, groups: &[String], now_ms: u64) -> Time {
+    let memberships_end = active.profile.claimed_until(groups);
+    let mut end = memberships_end.min(active.valid.admission.until);
+    if let Some(session) = &active.valid.session {
+        end = end.min(expiry(session));
+    }
+    if active.app.texts(ID_TOKEN_LIFETIME).next().is_some() {
+        end = end.min(Time(now_ms + app.id_token_lifetime_ms));
+    }
+    end
 }
 
 /// The transient `NameID` of a grant. It is derived, so that a logout request can repeat it.

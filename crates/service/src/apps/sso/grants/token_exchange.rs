@@ -22,6 +22,7 @@ use crate::{
 const ACTORS_MAX: usize = 4;
 
 impl Sso<'_> {
+    /// Issues a token for another API to `client`, the API that has received `subject_token`.
     pub(super) async fn exchange_token(
         self,
         caller: &Caller,
@@ -35,6 +36,7 @@ impl Sso<'_> {
         let subject_claims = self
             .verify_access_token(issuer, subject_token)
             .map_err(|_| refused(GrantRefusal::Invalid))?;
+        // `subject` is the access that the subject token gives now, which may be less than it says.
         let Some(subject) = self.current_access(&subject_claims).await? else {
             return Err(refused(GrantRefusal::Ended));
         };
@@ -51,6 +53,7 @@ impl Sso<'_> {
         let mut target = choose_api(&view, actor, request)?.ok_or(GrantError::NoTarget)?;
         let allowed_scopes = exchangeable_scopes(actor, &subject_api.scopes, &target.api);
         check_api_scopes(&target, &allowed_scopes)?;
+        // A request that names no API scopes gets all that are allowed.
         if target.scopes.is_empty() {
             target.scopes = allowed_scopes;
         }
@@ -58,16 +61,18 @@ impl Sso<'_> {
         let api = self.grant_scopes(&view, subject.exchange_by(actor), target)??;
         drop(view);
 
-        // Each API decides for itself whether an unconfirmed factor counts as MFA. If the target
-        // does not, `acr` is lowered to that of a login without MFA.
+        // `acr` may claim MFA only if the target API accepts the user's MFA: either an identity
+        // provider that is trusted for MFA has checked it, or the user's own factors count there.
+        // Unconfirmed factors count only at some APIs.
         let user = &subject.profile.account().id;
-        let keeps_acr = subject.login.is_some_and(LoginMethod::is_trusted)
+        let accepts_mfa = subject.login.is_some_and(LoginMethod::is_trusted)
             || self
                 .service
                 .factors()
                 .count_as_mfa(&to_sso_app(api.api.clone()), user)?;
         let mut authentication = subject_claims.authentication;
-        if !keeps_acr && let Some(login) = &mut authentication {
+        if !accepts_mfa && let Some(login) = &mut authentication {
+            // Without any methods, `acr` returns the value for a password login.
             acr(&[]).clone_into(&mut login.acr);
         }
 
@@ -76,6 +81,7 @@ impl Sso<'_> {
             until: subject.until.min(Time(subject_claims.expires_at_ms)),
             api: Some(api),
             authentication,
+            // `actor` is the nested claim `act`; `actors` has the same accounts, earliest first.
             actor: Some(Actor {
                 sub: actor.id.to_string(),
                 client_id: client.app.registration.client_id.clone(),

@@ -19,7 +19,8 @@ pub(super) struct Attributes<'a> {
     /// Values by name. An attribute has one for each value of its claim, and is left out if there
     /// is none.
     pub(super) values: BTreeMap<String, Vec<String>>,
-    /// Names of the groups among the values.
+    /// The user's groups if an attribute may name them, and otherwise empty. The app's session must
+    /// not outlast these memberships.
     pub(super) groups: &'a [String],
 }
 
@@ -36,20 +37,22 @@ impl<'a> Attributes<'a> {
                 .filter(|(name, _)| !OPT_IN_CLAIMS.contains(&name.as_str()));
             values.extend(defaults.map(|(name, value)| (name.clone(), texts(value))));
         }
-        let mut has_groups = uses_defaults || user.maps_groups;
-        for (name, template) in templates(app) {
-            has_groups |= template.contains("{groups}");
+        let templates = templates(app);
+        let has_groups = uses_defaults
+            || user.maps_groups
+            || templates.iter().any(|(_, text)| text.contains("{groups}"));
+        for (name, template) in templates {
             let filled = fill_template(&template, |claim| {
                 claims
                     .get(claim)
                     .or(user.sources.get(claim))
                     .map_or_else(Vec::new, texts)
             });
-            let values = values.entry(name.to_owned()).or_default();
+            let existing = values.entry(name.to_owned()).or_default();
             // Do not repeat values that the defaults above have already added under this name.
-            let is_default_value = uses_defaults && *values == filled;
+            let is_default_value = uses_defaults && *existing == filled;
             if !is_default_value {
-                values.extend(filled);
+                existing.extend(filled);
             }
         }
         values.retain(|_, values| !values.is_empty());
@@ -60,8 +63,9 @@ impl<'a> Attributes<'a> {
     }
 }
 
-/// The attribute templates that an admin has configured, plus the default templates of well-known
-/// attributes that are not configured.
+/// Pairs of an attribute's name and its template, such as `{email}`. Those that an admin has
+/// configured come first. Well-known attributes follow with their default templates, if the app
+/// requests them. An app with a domain in `saml_scope` gets `SCOPED_ATTRIBUTES` unrequested.
 fn templates(app: &DirectoryObject) -> Vec<(&str, String)> {
     let configured = app
         .texts(SAML_ATTRIBUTE)

@@ -124,15 +124,7 @@ impl Sso<'_> {
         let Some(signed) = signature else {
             return Ok(Ok(Vec::new()));
         };
-        let hash = match signed.algorithm {
-            SignatureAlgorithm::RsaSha256 => RsaHash::Sha256,
-            SignatureAlgorithm::RsaSha384 => RsaHash::Sha384,
-            SignatureAlgorithm::RsaSha512 => RsaHash::Sha512,
-        };
-        let has_signed = |key: &JwtVerificationKey| {
-            key.verifies_rsa(hash, signed.message.as_bytes(), &signed.signature)
-        };
-        if !keys.iter().any(has_signed) {
+        if !keys.iter().any(|key| has_signed(key, signed)) {
             return Ok(Err("its signature does not match any of the app's keys"));
         }
         if let Err(why) = request.check(url, self.service.clock.now().0) {
@@ -175,7 +167,9 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Adds the SAML apps of a session to those that a logout notifies.
+    /// Adds the SAML apps of a session to those that a logout notifies, except the app that has
+    /// begun it. The logout becomes partial if an app is disabled, has no logout URL, or does not
+    /// fit into the cookie.
     pub(in crate::apps::sso) fn add_participants(
         self,
         session: &AccountToken,
@@ -185,7 +179,7 @@ impl Sso<'_> {
         let user = view.object(&session.account)?;
         let mut tokens = view.tokens_of(&session.account)?;
         tokens.sort_by_key(|token| token.created.time);
-        // An app's session comes from its latest login.
+        // An app's session comes from its latest login, so later grants replace earlier ones here.
         let mut latest = BTreeMap::new();
         for token in tokens {
             if let Some(grant) = token.grant
@@ -194,7 +188,7 @@ impl Sso<'_> {
                 latest.insert(grant.app, (token.id, grant));
             }
         }
-        for (id, grant) in latest.into_values() {
+        for (grant_id, grant) in latest.into_values() {
             let app_id = grant.app.to_string();
             let is_saml = view
                 .object(&grant.app)?
@@ -212,7 +206,7 @@ impl Sso<'_> {
             let name = grant.subject.or_else(|| app.subject(user.as_ref()?));
             logout.apps.push(Participant {
                 app: app_id,
-                grant: id.to_string(),
+                grant: grant_id.to_string(),
                 session: grant.indexes_session.then(|| session.id.to_string()),
                 name: if grant.is_transient { None } else { name },
             });
@@ -224,7 +218,8 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Takes the request for the next app from a logout.
+    /// Removes the next app from a logout, and returns the signed request for it; `None` if no app
+    /// remains. An app that can no longer be notified is skipped, which makes the logout partial.
     pub async fn next_logout_request(
         self,
         caller: &Caller,
@@ -232,6 +227,7 @@ impl Sso<'_> {
         logout: &mut SamlLogout,
     ) -> Result<Option<SignedMessage>, ServiceError> {
         while let Some(participant) = logout.apps.pop() {
+            // The cookie holds the ids as text, and the app may have been disabled since.
             let (Some(app), Ok(grant_id), Ok(session_id)) = (
                 self.saml_app_by_id(&participant.app)?,
                 participant.grant.parse(),
@@ -329,8 +325,17 @@ impl Sso<'_> {
     }
 }
 
-/// The `SessionIndex` of a grant. From feature level 16, it names the session too, which can
-/// outlast the stored grant.
+fn has_signed(key: &JwtVerificationKey, query: &QuerySignature) -> bool {
+    let hash = match query.algorithm {
+        SignatureAlgorithm::RsaSha256 => RsaHash::Sha256,
+        SignatureAlgorithm::RsaSha384 => RsaHash::Sha384,
+        SignatureAlgorithm::RsaSha512 => RsaHash::Sha512,
+    };
+    key.verifies_rsa(hash, query.message.as_bytes(), &query.signature)
+}
+
+/// The `SessionIndex` of a grant. From feature level 16, callers also pass the `session`, so that a
+/// logout request still finds it after the stored grant is gone.
 pub(super) fn session_index(
     issuer: &CurrentIssuer,
     app: ObjectId,
