@@ -4,8 +4,9 @@
 //! It still logs in, because LDAP clients cannot ask for more. But it uses no role, and cannot add
 //! other credentials.
 //!
-//! The replicated rules cannot check this: the web console asks for the password within a session
-//! that had the factor, and its commands have the same principal.
+//! The replicated rules cannot check this, because a command does not show whether its password was
+//! bare. The web console also asks for the password, within a session that had the factor, and its
+//! commands have the same principal. Only `Caller::checks_second_factor` tells the two apart.
 
 use std::collections::BTreeSet;
 
@@ -66,7 +67,7 @@ pub(crate) fn check_command(
         return Ok(());
     };
     let is_allowed = match &command.operation {
-        // These commands carry the second factor.
+        // These commands are the second step of a login: its success, or a wrong one-time code.
         Operation::LogIn(_) | Operation::CountWrongCode { .. } => true,
         // Every revocation of an existing token has passed `check_action`.
         Operation::RevokeTokens { .. } => true,
@@ -76,7 +77,8 @@ pub(crate) fn check_command(
             verifier,
             ..
         } => view.find(target)?.is_ok_and(|target| {
-            let action = Action::Change(&target, edits, verifier.into());
+            let password: PasswordAction = verifier.into();
+            let action = Action::Change(&target, edits, password);
             allows(view.schema(), user, action)
         }),
         _ => false,

@@ -1,6 +1,8 @@
 //! Authentication by access tokens. A token has 256 random bits, so nobody can guess it. The server
 //! compares tokens immediately, without the delays that protect passwords.
 //!
+//! These are the tokens that the directory stores, not the signed access tokens of single sign-on.
+//!
 //! The use of a token is recorded at intervals: every few minutes in the audit log, and once a day
 //! in the replicated state. Requests do not wait for that.
 
@@ -22,6 +24,7 @@ use crate::{Authenticator, Caller, LoginCredentials, LoginWay, ServiceError};
 
 /// Interval at which the use of the same access token is recorded again.
 const RECORD_INTERVAL: Duration = Duration::from_secs(300);
+/// Maximum number of tokens in [`TokenLastUseTimes`]. Forgetting one only records its use early.
 const REMEMBERED_MAX: usize = 16_384;
 
 /// Time at which this server last recorded the use of each access token.
@@ -58,6 +61,7 @@ impl Authenticator<'_> {
     ) -> Result<Authenticated, ServiceError> {
         let view = self.service.node.read()?;
         let mut verified = self.verify_token_and_account(&view, presented, purpose)?;
+        // Another account's token is rejected like a wrong one.
         if let (Some(name), Some((_, account))) = (username, &verified)
             && !is_name_of(&view, name, account)?
         {
@@ -87,11 +91,9 @@ impl Authenticator<'_> {
             id: token.id,
             account: account.id,
         };
-        let is_repeat = !self
-            .state
-            .token_uses
-            .record_if_due(token.id, Instant::now());
-        if !is_repeat {
+        let uses = &self.state.token_uses;
+        let is_due = uses.record_if_due(token.id, Instant::now());
+        if is_due {
             let audit = self.service.audit();
             audit.record_known_login(caller, &principal)?;
             // If the cluster cannot store the day of this use now, it stores that of the next one.
@@ -104,7 +106,7 @@ impl Authenticator<'_> {
         }
         Ok(Authenticated {
             principal,
-            is_repeat,
+            is_repeat: !is_due,
         })
     }
 
@@ -171,6 +173,7 @@ impl Authenticator<'_> {
     ) -> Result<(), ServiceError> {
         let limits = self.service.passwords().limits()?;
         let leadership = self.service.node.check_leader();
+        // On a follower, the wrong token is reported to the leader.
         let leader = self.service.passwords().counting_leader(&leadership);
         let guard = &self.state.guard;
         guard.reject_token(caller, presented, limits, leader).await

@@ -142,7 +142,8 @@ impl Factors<'_> {
         };
         let view = self.service.node.read()?;
         let account = or_rejected(&view, view.find(selector)?)?;
-        if let Some(reader) = reader.filter(|reader| reader.account() != Some(account.id))
+        if let Some(reader) = reader
+            && reader.account() != Some(account.id)
             && usable_roles(caller, &view, &reader)?.is_empty()
         {
             let rejection = Rejection::NotPermitted {
@@ -165,11 +166,13 @@ impl Factors<'_> {
         let view = self.service.node.read()?;
         let mut tokens = view.tokens_at(&account.id, None)?;
         tokens.sort_by_key(|token| token.created.time);
-        let (factors, mut devices): (Vec<_>, Vec<_>) = tokens
-            .into_iter()
-            .partition(|token| token.second_factor().is_some());
+        let is_factor = |token: &AccountToken| token.second_factor().is_some();
+        let (factors, other_tokens): (Vec<_>, Vec<_>) = tokens.into_iter().partition(is_factor);
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
-        devices.retain(|token| self.is_remembered(token, remembered_ms));
+        let devices = other_tokens
+            .into_iter()
+            .filter(|token| self.is_remembered(token, remembered_ms))
+            .collect();
         let now = self.service.clock.now();
         let codes_locked_until = factors
             .iter()
@@ -190,6 +193,7 @@ impl Factors<'_> {
         user: &ObjectId,
         sends_email: bool,
     ) -> Result<WorkingMethods, ServiceError> {
+        // Passkeys need single sign-on, with an issuer that can be a WebAuthn relying party.
         let issuer = self
             .issuer()
             .ok()
@@ -204,8 +208,8 @@ impl Factors<'_> {
         Ok(WorkingMethods::read(&view, now, &user, support)?)
     }
 
-    /// Whether a token is a remembered device that is still valid. An admin may have shortened the
-    /// time since the token was created.
+    /// Whether a token is a remembered device that is still valid. `remembered_ms` is the current
+    /// setting, which an admin may have shortened since the token was created.
     fn is_remembered(self, token: &AccountToken, remembered_ms: u64) -> bool {
         let now = self.service.clock.now();
         token.purpose == TokenPurpose::RememberedDevice
@@ -250,12 +254,13 @@ impl Factors<'_> {
         let proposed = self.service.propose(caller, principal, request, operation);
         let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
-        // The account's version shows whether the reset changed it. A real change has the revision
-        // of this command. A dry run returns the revision that it read, so a changed account has a
-        // later version.
+        // The reset changes the account only if it had factors. An account's version is the
+        // revision of its last change.
         let had_factors = if caller.dry_run {
+            // `revision` is the one that the dry run has read, and a change would come after it.
             account.version > revision
         } else {
+            // `revision` is that of this command.
             account.version == revision
         };
         let username = account.username();
@@ -278,20 +283,19 @@ impl Factors<'_> {
     ) -> Result<Option<LoginRequirement>, ServiceError> {
         let view = self.service.node.read()?;
         let fresh_ms = view.setting(DirectorySetting::FreshLogin)?;
-        // A login in which a remembered device or a session at a provider replaced a step is never
-        // fresh.
+        // A login is never fresh if a remembered device replaced the second factor, or if it was
+        // silent: an identity provider may have accepted an old session.
         let is_fresh = self.service.clock.now() < user.logged_in.after(fresh_ms)
             && !user.login.is_remembered()
             && !user.login.is_silent();
-        let app = view.object(&app.id)?;
+        let Some(app) = view.object(&app.id)? else {
+            return Ok(None);
+        };
         for (requirement, is_met) in [
             (LoginRequirement::FreshLogin, is_fresh),
             (LoginRequirement::SecondFactor, user.login.is_multi_factor()),
         ] {
-            if !is_met
-                && let Some(app) = &app
-                && requirement.applies_at_app(&view, &user.account.id, app)?
-            {
+            if !is_met && requirement.applies_at_app(&view, &user.account.id, &app)? {
                 return Ok(Some(requirement));
             }
         }

@@ -1,6 +1,10 @@
 //! The data of an account, and the claims that each app and API gets of it.
 //!
-//! In this file, a `service` is the service account of an app or an API.
+//! A parameter named `service` is the service account of the app or API that gets the claims. If an
+//! M2M app gets a token for itself, the account and the service are the same object.
+//!
+//! Besides the standard claims, `OidcUserClaims` has two maps: `chosen` for roles and for the
+//! attributes that an admin has selected, and `mapped`, which overrides claims of the same name.
 
 use quorid_directory::{
     AttributeSyntax, AttributeValue, DEFAULT_SCOPE, DirectoryObject, FAMILY_NAME, GIVEN_NAME,
@@ -49,12 +53,13 @@ impl Profile {
         &self.applicant.account
     }
 
-    /// The earliest expiry of a membership in the groups that a token names.
+    /// The earliest expiry of a membership in the `claimed` groups, which a token names.
+    /// [`Time::NEVER`] if none of them expires.
     pub(super) fn claimed_until(&self, claimed: &[String]) -> Time {
-        let groups = self.applicant.group_names().iter();
-        let expiring =
-            groups.filter(|(name, until)| *until < Time::NEVER && claimed.contains(name));
-        expiring
+        self.applicant
+            .group_names()
+            .iter()
+            .filter(|(name, until)| *until < Time::NEVER && claimed.contains(name))
             .map(|(_, until)| *until)
             .fold(Time::NEVER, Time::min)
     }
@@ -77,16 +82,18 @@ impl Profile {
         self.with_roles_and_mappings(self.base_claims(app), app, roles, scopes)
     }
 
-    /// The data for the access token of an API. Each of the `readers` has held this token or an
-    /// earlier one in the exchange chain, so its group filter applies too.
+    /// The data for the access token of an API. `holders` are the app and the actors of a token
+    /// exchange. Each has held this token or an earlier one, so its group filter applies too.
     pub(super) fn for_api<'a>(
         &self,
         api: &DirectoryObject,
         roles: &[String],
-        readers: impl Iterator<Item = &'a DirectoryObject>,
+        holders: impl Iterator<Item = &'a DirectoryObject>,
     ) -> OidcUserClaims {
         let mut user = self.base_claims(api);
-        readers.for_each(|reader| filter_groups(reader, &mut user.groups));
+        for holder in holders {
+            filter_groups(holder, &mut user.groups);
+        }
         self.with_roles_and_mappings(user, api, roles, &[])
     }
 
@@ -102,13 +109,13 @@ impl Profile {
             user.chosen.insert("roles".to_owned(), json!(roles));
         }
         mapped_claims::add(&mut user, self, service, scopes);
-        // Keycloak sends this claim even without an email address, and it is false for service
-        // accounts.
+        // With the scope `email`, Keycloak sends this claim even without an email address, and it
+        // is false for service accounts.
+        let is_email = |scope: &str| scope == OauthScope::Email.as_str();
+        let is_own_account = self.account().id == service.id;
         if has_keycloak_format(service)
-            && service
-                .texts(DEFAULT_SCOPE)
-                .any(|scope| scope == OauthScope::Email.as_str())
-            && (user.email.is_none() || self.account().id == service.id)
+            && service.texts(DEFAULT_SCOPE).any(is_email)
+            && (user.email.is_none() || is_own_account)
         {
             user.mapped
                 .insert("email_verified".to_owned(), json!(false));
@@ -128,8 +135,8 @@ impl Profile {
             .collect();
         filter_groups(service, &mut groups);
         let mut chosen = Map::new();
-        for (name, row) in attribute_claims(&self.schema, service) {
-            if let Some(value) = claim_value(row, account.values(row.number)) {
+        for (name, attribute) in attribute_claims(&self.schema, service) {
+            if let Some(value) = claim_value(attribute, account.values(attribute.number)) {
                 chosen.entry(name).or_insert(value);
             }
         }
@@ -155,16 +162,18 @@ impl Profile {
     }
 }
 
-/// Converts the values of an attribute. The type of a claim depends on the attribute, not on the
-/// number of values.
-fn claim_value(row: &SchemaAttribute, values: &[AttributeValue]) -> Option<Value> {
+/// Converts the values of an attribute; `None` if it has none. A multi-valued attribute gives an
+/// array even with one value, so that the type of a claim is the same for all accounts.
+fn claim_value(attribute: &SchemaAttribute, values: &[AttributeValue]) -> Option<Value> {
     let convert = |value: &AttributeValue| match value {
         AttributeValue::Number(number) => json!(number),
-        AttributeValue::Text(text) if row.syntax == AttributeSyntax::Flag => json!(is_true(text)),
+        AttributeValue::Text(text) if attribute.syntax == AttributeSyntax::Flag => {
+            json!(is_true(text))
+        }
         AttributeValue::Text(text) => json!(text),
     };
     let first = values.first()?;
-    Some(if row.values_max > 1 {
+    Some(if attribute.values_max > 1 {
         values.iter().map(convert).collect()
     } else {
         convert(first)

@@ -33,12 +33,14 @@ impl Sso<'_> {
         self.choose_login_apis(app, sent, &mut request)?;
         // A DPoP proof binds the request to its key. A `dpop_jkt` in the request must name that
         // key.
-        if let Some(proved_key) = &client.proof_key
-            && let Some(requested_key) = request.proof_key.replace(proved_key.clone())
-            && requested_key != *proved_key
-        {
-            let text = "The dpop_jkt does not match the key of the DPoP proof.";
-            return Err(OauthError::new(OauthErrorCode::InvalidDpopProof, text).into());
+        if let Some(proved_key) = &client.proof_key {
+            if let Some(dpop_jkt) = &request.proof_key
+                && dpop_jkt != proved_key
+            {
+                let text = "The dpop_jkt does not match the key of the DPoP proof.";
+                return Err(OauthError::new(OauthErrorCode::InvalidDpopProof, text).into());
+            }
+            request.proof_key = Some(proved_key.clone());
         }
         let pushed = PushedRequest {
             id: self.new_token_id(),
@@ -70,7 +72,8 @@ impl Sso<'_> {
         let expires = Time(pushed.expires_at_ms);
         // The use is recorded in the table that prevents the replay of client assertions.
         let used = Assertion::new(&app.id, &format!("pushed request {}", pushed.id), expires);
-        // The state machine would reject these too, but anybody could replay them to cause writes.
+        // The state machine rejects an expired or used request too. But each attempt would cost a
+        // log entry, and anybody who has seen the URI can repeat it.
         if expires <= self.service.clock.now()
             || self.service.node.read()?.assertion(&used.id)?.is_some()
         {
@@ -81,8 +84,8 @@ impl Sso<'_> {
             .await
     }
 
-    /// Completes a request that was not pushed, but sent through the browser. Fails if the app must
-    /// push its requests.
+    /// Accepts a request that was not pushed, but sent through the browser, and stores the scopes
+    /// and APIs that `sent` asks for in `request`. Fails if the app must push its requests.
     pub fn accept_direct_request(
         self,
         app: &SsoApp,

@@ -4,10 +4,12 @@
 //! API knows the grant's id and could forge an old one. So each token ends with a tag keyed by the
 //! cluster secret (RFC 9700, section 4.14.2).
 //!
-//! Keycloak's libraries decode a refresh token, so their clients get it inside a JWT.
+//! The text has up to three layers, from the inside out:
 //!
-//! A token that is bound to a key is encrypted together with the key's thumbprint, so that nobody
-//! can remove the binding.
+//! 1. [`issue`] writes `<token>_<tag>`. Tokens from before feature level 14 have no tag.
+//! 2. [`bind`], for a token that is bound to a DPoP key, encrypts `<thumbprint> <layer 1>` and
+//!    prefixes it with `bound_`. So nobody can remove the binding.
+//! 3. [`wrap`] puts the result into a JWT, because Keycloak's libraries decode refresh tokens.
 
 use std::iter::successors;
 
@@ -34,15 +36,16 @@ pub(super) struct RefreshToken {
     pub(super) presented: PresentedToken,
     /// Whether the text ended with a tag, and the tag was verified.
     has_tag: bool,
-    /// The key to which it is bound.
+    /// The DPoP key to which it is bound.
     pub(super) key: Option<ProofKey>,
 }
 
 impl RefreshToken {
-    /// Returns `None` if the text is not a token, or has a wrong tag.
+    /// Removes one layer after the other. Returns `None` if the text is not a token, or if a layer
+    /// fails its verification.
     pub(super) fn parse(issuer: &CurrentIssuer, text: &str) -> Option<Self> {
         if text.starts_with(JWT_HEADER) {
-            return Self::parse(issuer, &unwrap(issuer, text)?);
+            return Self::parse(issuer, &unwrap_jwt(issuer, text)?);
         }
         if let Some(sealed) = text.strip_prefix(BOUND) {
             let content = issuer.secret.open(BOUND, sealed)?;
@@ -72,17 +75,22 @@ impl RefreshToken {
     /// before feature level 14 has no tag, so it is recognized by deriving the current token from
     /// it.
     pub(super) fn was_issued(&self, issuer: &CurrentIssuer, stored: &AccountToken) -> bool {
+        if self.has_tag {
+            return true;
+        }
         let is_rotated = stored
             .grant
             .as_ref()
             .is_some_and(|grant| grant.previous_digest.is_some());
-        // Each secret is derived from the previous digest, so a genuine old token leads to the
-        // stored digest. If the grant was never rotated, only the token itself can match.
-        let next = |digest: &_| is_rotated.then(|| next_secret(issuer, digest).digest());
-        self.has_tag
-            || successors(Some(self.presented.digest), next)
-                .take(1 + UNTAGGED_ROTATIONS_MAX)
-                .any(|digest| digest == stored.digest)
+        if !is_rotated {
+            return self.presented.digest == stored.digest;
+        }
+        // Each secret is derived from the previous digest, so rotating a genuine old token often
+        // enough gives the stored digest.
+        let rotate = |digest: &TokenSecretDigest| Some(next_secret(issuer, digest).digest());
+        successors(Some(self.presented.digest), rotate)
+            .take(1 + UNTAGGED_ROTATIONS_MAX)
+            .any(|digest| digest == stored.digest)
     }
 }
 
@@ -145,7 +153,7 @@ pub(super) fn wrap(
 }
 
 /// Returns the refresh token in a JWT from [`wrap`]; `None` if the signature is wrong.
-fn unwrap(issuer: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
+fn unwrap_jwt(issuer: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
     let (content, sent) = jwt.strip_prefix(JWT_HEADER)?.split_once('.')?;
     if !is_equal(&jwt_signature(issuer, content), sent) {
         return None;

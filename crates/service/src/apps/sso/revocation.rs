@@ -5,9 +5,10 @@
 //! and `skip_participants` marks the logout as partial instead.
 
 use quorid_directory::{
-    AccountToken, InvalidGrant, ObjectView as _, Operation, Principal, Rejection, TokenSelector,
+    AccountToken, InvalidGrant, ObjectView as _, Operation, Principal, Rejection, TokenId,
+    TokenSelector,
 };
-use quorid_oidc::TokenOrigin;
+use quorid_oidc::{OauthAccessTokenClaims, TokenOrigin};
 use quorid_runtime::access::AccessDenied;
 
 use super::{
@@ -20,7 +21,8 @@ impl Sso<'_> {
     /// afterward, when no server accepts them any more.
     ///
     /// `own_session` is the session of the requesting browser. Only its SAML apps are added to
-    /// `logout`, because nobody else may learn the user's apps and names.
+    /// `logout`, because nobody else may learn the user's apps and names. `others` are additional
+    /// sessions to revoke; an entry for `own_session` among them is skipped.
     pub async fn log_out(
         self,
         caller: &Caller,
@@ -73,6 +75,7 @@ impl Sso<'_> {
         let refused = GrantError::RefreshToken;
         let sent = RefreshToken::parse(issuer, text).ok_or(refused(GrantRefusal::Malformed))?;
         let stored = self.service.node.read()?.token(&sent.presented.id)?;
+        // A token that is not stored, or is no grant, gets the same error as an ended grant.
         let ended = || refused(InvalidGrant::Ended.into());
         let token = stored.as_ref().ok_or_else(ended)?;
         let grant = token.grant.as_ref().ok_or_else(ended)?;
@@ -103,20 +106,9 @@ impl Sso<'_> {
         text: &str,
     ) -> Result<(), GrantError> {
         let refresh = RefreshToken::parse(issuer, text).map(|token| token.presented);
-        // Find the id of the grant. An exchanged token, which has an `actor`, and an M2M token have
-        // no grant of their own.
         let id = match (refresh, self.verify_access_token(issuer, text)) {
             (Some(token), _) => Some(token.id),
-            (None, Ok(claims)) => match &claims.origin {
-                TokenOrigin::Grant(id)
-                    if claims.api.as_ref().is_none_or(|api| api.actor.is_none()) =>
-                {
-                    id.parse().ok()
-                }
-                TokenOrigin::Grant(_) | TokenOrigin::Credential(_) => {
-                    return Err(GrantError::NotRevocable);
-                }
-            },
+            (None, Ok(claims)) => own_grant_id(&claims)?,
             (None, Err(_)) => None,
         };
         let Some(id) = id else {
@@ -125,10 +117,12 @@ impl Sso<'_> {
         let Ok(active) = self.find_grant(&id).await? else {
             return Ok(());
         };
-        // The previous refresh token is accepted too, because the app may have lost the response
-        // that replaced it.
-        let accepted_digests = [Some(active.token.digest), active.grant.previous_digest];
-        if refresh.is_some_and(|token| !accepted_digests.contains(&Some(token.digest))) {
+        // A refresh token with a wrong secret counts as unknown. The previous one is accepted too,
+        // because the app may have lost the response that replaced it.
+        if let Some(sent) = refresh
+            && sent.digest != active.token.digest
+            && Some(sent.digest) != active.grant.previous_digest
+        {
             return Ok(());
         }
         if active.grant.app != app.id {
@@ -159,7 +153,8 @@ impl Sso<'_> {
             .await
     }
 
-    /// Proposes an operation by which a token revokes itself. Succeeds if it has ended already.
+    /// Proposes an operation by which a token revokes itself. Succeeds if it has ended already:
+    /// the token is also the principal, so that can show as a denial, too.
     async fn propose_revocation(
         self,
         caller: &Caller,
@@ -181,5 +176,15 @@ impl Sso<'_> {
             ) => Ok(()),
             Err(error) => Err(error),
         }
+    }
+}
+
+/// The id of the grant that revoking an access token ends; `None` if the id is malformed. Fails for
+/// an exchanged token and an M2M token, which have no grant of their own.
+fn own_grant_id(claims: &OauthAccessTokenClaims) -> Result<Option<TokenId>, GrantError> {
+    let is_exchanged = claims.api.as_ref().is_some_and(|api| api.actor.is_some());
+    match &claims.origin {
+        TokenOrigin::Grant(id) if !is_exchanged => Ok(id.parse().ok()),
+        TokenOrigin::Grant(_) | TokenOrigin::Credential(_) => Err(GrantError::NotRevocable),
     }
 }

@@ -6,6 +6,9 @@
 //! New keys, or a change of a group or an app, can invalidate any number of logins, too many for
 //! one command. Servers deny them immediately anyway. This sweep revokes them permanently, account
 //! by account, so that their apps are notified.
+//!
+//! [`sweep`] chooses the accounts, and this module proposes the commands. The progress is
+//! replicated as a cursor, at which a new leader continues.
 
 mod sweep;
 
@@ -25,7 +28,7 @@ use crate::{DirectoryService, ServiceError};
 
 /// Interval at which the leader looks for changes.
 const IDLE_PAUSE: Duration = Duration::from_millis(500);
-/// Pause between two steps of a routine pass, which no change has triggered.
+/// Pause between two steps of the daily pass over all accounts, which no change has triggered.
 const ROUTINE_PAUSE: Duration = Duration::from_millis(400);
 
 impl DirectoryService {
@@ -66,7 +69,9 @@ impl Sso<'_> {
         threads: &dyn Executor,
     ) -> Result<Duration, ServiceError> {
         let node = &self.service.node;
+        // Only the successful end of this function puts the sweep back.
         let previous = running.take();
+        // Only the leader sweeps, and only if single sign-on was ever set up.
         if node.check_leader().is_err() || node.read()?.sso_version()?.is_none() {
             return Ok(IDLE_PAUSE);
         }
@@ -74,8 +79,12 @@ impl Sso<'_> {
         let now = self.service.clock.now();
         let started = Instant::now();
         let search = move || -> Result<_, Fault> {
-            let mut sweep = previous.map_or_else(|| Sweep::resume(&view, now), Ok)?;
-            Ok((sweep.step(&view, now)?, sweep))
+            let mut sweep = match previous {
+                Some(sweep) => sweep,
+                None => Sweep::resume(&view, now)?,
+            };
+            let step = sweep.step(&view, now)?;
+            Ok((step, sweep))
         };
         let (step, sweep) = threads.run_in_pool(search).await??;
         let pause = match step.pace {

@@ -12,6 +12,7 @@ use quorid_oidc::{
     Authentication, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
     OauthError, OauthScope, OauthScopeSet, OauthTokenResponse, SecretFromOauthClient,
 };
+use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
 use super::{
@@ -51,19 +52,22 @@ impl Sso<'_> {
         redeemed: Redemption,
         api: Option<ScopedApi>,
     ) -> Result<OauthTokenResponse, GrantError> {
-        let Redemption { active, scopes, .. } = redeemed;
+        let active = &redeemed.active;
+        let scopes = redeemed.scopes;
         let app = &client.app;
+        // The claim `amr` lists the methods of the login, and `acr` names the level that they meet.
         let amr_for = |audience: &SsoApp| {
             self.authentication_methods(audience, active.token.login, &active.token.account)
         };
-        let acr = |amr: &[&str]| levels::acr(app, &active.grant.acr, amr);
         let amr = amr_for(app);
-        // Each audience decides for itself whether an unconfirmed factor counts as MFA.
+        // Whether a factor counts as MFA depends on the audience: one that may have been enrolled
+        // with only a password does not count everywhere. So a token for an API gets its own level.
         let access_acr = match &api {
             Some(scoped) if active.token.login.is_multi_factor() => {
-                acr(&amr_for(&to_sso_app(scoped.api.clone())))
+                let api_amr = amr_for(&to_sso_app(scoped.api.clone()));
+                levels::acr(app, &active.grant.acr, &api_amr)
             }
-            _ => acr(&amr),
+            _ => levels::acr(app, &active.grant.acr, &amr),
         };
         let access = Access {
             api,
@@ -71,33 +75,15 @@ impl Sso<'_> {
                 acr: access_acr.to_owned(),
                 time_ms: active.grant.logged_in.0,
             }),
-            ..Access::from_grant(&active, scopes)
+            ..Access::from_grant(active, scopes)
         };
         let (claims, response) = self
             .sign_access_token(caller, issuer, client, &access)
             .await?;
         let id_token = if scopes.contains(OauthScope::Openid) {
-            // The ID token expires no later than the user's access to the app, or a membership in a
-            // group that it names.
-            let claimed_until = active
-                .profile
-                .claimed_until(active.user.claimed_groups(scopes));
-            let Time(until_ms) = claimed_until.min(active.valid.admission.until);
-            let id_token = IdTokenClaims {
-                client_id: &claims.client_id,
-                user: &active.user,
-                scopes,
-                session_id: claims.session_id.as_deref(),
-                id: &self.new_token_id(),
-                nonce: redeemed.nonce.as_deref(),
-                access_token: Some(response.access_token.expose()),
-                amr: &amr,
-                authenticated_at_ms: active.grant.logged_in.0,
-                issued_at_ms: claims.issued_at_ms,
-                expires_at_ms: until_ms.min(claims.issued_at_ms + app.id_token_lifetime_ms),
-            };
-            let mut id_claims = id_token.claims(&issuer.url);
-            id_claims.insert("acr".to_owned(), acr(&amr).into());
+            let access_token = response.access_token.expose();
+            let id_claims =
+                self.id_token_claims(issuer, app, &redeemed, &amr, access_token, &claims);
             let key = issuer.signing_key(app.signing_algorithm);
             let signer = &self.service.signer;
             let token = signer.sign_token(caller.source(), key, ID_TOKEN_TYPE, id_claims.into());
@@ -115,13 +101,48 @@ impl Sso<'_> {
         }
         // Give the refresh token the form that Keycloak's clients expect.
         if has_keycloak_format(&app.account) {
-            refresh_token = refresh_text::wrap(issuer, &refresh_token, &claims.client_id, &active);
+            refresh_token = refresh_text::wrap(issuer, &refresh_token, &claims.client_id, active);
         }
         Ok(OauthTokenResponse {
             refresh_token: Flow::may_refresh(&app.account).then_some(refresh_token),
             id_token,
             ..response
         })
+    }
+
+    /// The claims of the ID token that is issued together with an access token.
+    fn id_token_claims(
+        self,
+        issuer: &CurrentIssuer,
+        app: &SsoApp,
+        redeemed: &Redemption,
+        amr: &[&str],
+        access_token: &str,
+        access_claims: &OauthAccessTokenClaims,
+    ) -> Map<String, Value> {
+        let active = &redeemed.active;
+        // The ID token expires no later than the user's access to the app, or a membership in a
+        // group that it names.
+        let groups = active.user.claimed_groups(redeemed.scopes);
+        let groups_until = active.profile.claimed_until(groups);
+        let Time(until_ms) = groups_until.min(active.valid.admission.until);
+        let id_token = IdTokenClaims {
+            client_id: &access_claims.client_id,
+            user: &active.user,
+            scopes: redeemed.scopes,
+            session_id: access_claims.session_id.as_deref(),
+            id: &self.new_token_id(),
+            nonce: redeemed.nonce.as_deref(),
+            access_token: Some(access_token),
+            amr,
+            authenticated_at_ms: active.grant.logged_in.0,
+            issued_at_ms: access_claims.issued_at_ms,
+            expires_at_ms: until_ms.min(access_claims.issued_at_ms + app.id_token_lifetime_ms),
+        };
+        let mut claims = id_token.claims(&issuer.url);
+        let acr = levels::acr(app, &active.grant.acr, amr);
+        claims.insert("acr".to_owned(), acr.into());
+        claims
     }
 
     /// Signs an access token that has no grant of its own, and writes `action` to the audit log.
@@ -155,8 +176,8 @@ impl Sso<'_> {
         let services = [&*client.app.account, access.audience()];
         let view = self.service.node.read()?;
         let lifetime_ms = lifetime::access_token_ms(&view, &services)?;
-        let (mut payload, claimed_until) = access.embedded_account_claims();
-        let Time(access_until_ms) = access.earliest_expiry().min(claimed_until);
+        let (mut payload, groups_until) = access.embedded_account_claims();
+        let Time(access_until_ms) = access.earliest_expiry().min(groups_until);
         let claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
@@ -212,7 +233,7 @@ impl Sso<'_> {
             LoginMethod::ProviderAnd(SecondFactorKind::Passkey) => vec!["fed", "hwk"],
         };
         // `is_trusted` means MFA at an identity provider, by a method that an admin trusts. For its
-        // own factors, Quorid asks whether they count as MFA at this app.
+        // own factors, Quorid asks whether they count as MFA at this app; an error counts as no.
         if login.is_trusted()
             || (login.is_multi_factor()
                 && matches!(self.service.factors().count_as_mfa(app, account), Ok(true)))
@@ -236,6 +257,7 @@ impl Sso<'_> {
 }
 
 impl CurrentIssuer {
+    /// Returns the claims of an access token with a valid signature, from the cache if possible.
     fn verify_signature(&self, text: &str) -> Result<OauthAccessTokenClaims, OauthError> {
         let digest = Sha256::digest(text).into();
         if let Some(claims) = self.verified_tokens.0.lock().get(&digest) {

@@ -1,7 +1,11 @@
 //! Adding second factors to the account of the user who is logged in.
 //!
 //! A `receipt` proves that the browser has used a password reset link. Without a valid one, the new
-//! factor is stored as [unconfirmed](super::confirmation).
+//! factor is stored as [unconfirmed](super::confirmation): a stolen password may have been enough
+//! to add it, so it does not count as MFA at every app.
+//!
+//! An enrolment takes two requests. The first returns its state *sealed*, that is, encrypted with
+//! the cluster secret, and the browser sends it back with the second.
 
 use quorid_directory::{
     DirectoryObject, Effect, FactorCredential, NewSecondFactor, Operation, REAL_NAME,
@@ -105,6 +109,7 @@ impl Factors<'_> {
         self.add_factor(caller, user, Some(factor)).await
     }
 
+    /// The record of an authenticator app. Its `verifier` is the encrypted seed.
     pub(super) fn totp_factor(self, seed: &TotpSeed) -> Result<NewSecondFactor, SecondFactorError> {
         let secret = &self.issuer()?.secret;
         Ok(NewSecondFactor {
@@ -133,6 +138,8 @@ impl Factors<'_> {
         Ok((prompt, self.issuer()?.url.to_string()))
     }
 
+    /// Creates the WebAuthn challenge for a new passkey. `is_passwordless` means that the account
+    /// has no password, so the passkey must be able to log in alone.
     pub(super) fn begin_registration(
         self,
         account: &DirectoryObject,
@@ -171,6 +178,8 @@ impl Factors<'_> {
         self.add_factor(caller, user, Some(factor)).await
     }
 
+    /// Verifies the browser's `response` against the decrypted `state` of the challenge from
+    /// [`begin_registration`](Self::begin_registration), and returns the record of the passkey.
     pub(super) fn finish_registration(
         self,
         state: &[u8],
@@ -223,26 +232,23 @@ impl Factors<'_> {
         user: &SessionUser,
         factor: Option<NewSecondFactor>,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
-        let count = if factor.is_some() && has_second_factor(&user.account) {
-            0
-        } else {
-            RECOVERY_CODES
-        };
+        let needs_codes = factor.is_none() || !has_second_factor(&user.account);
+        let count = if needs_codes { RECOVERY_CODES } else { 0 };
         let codes: Vec<_> = (0..count)
             .map(|_| RecoveryCode::new(self.service.random_bytes()))
             .collect();
-        let stored = codes.iter().map(|code| NewSecondFactor {
+        let code_factors = codes.iter().map(|code| NewSecondFactor {
             id: TokenId::from_bytes(self.service.random_bytes()),
             kind: SecondFactorKind::RecoveryCode,
             label: TokenLabel::default(),
             digest: TokenSecretDigest::from_bytes(code.digest(user.account.id.as_bytes())),
             credential: FactorCredential::default(),
         });
-        let operation = Operation::AddFactors(factor.into_iter().chain(stored).collect());
+        let operation = Operation::AddFactors(factor.into_iter().chain(code_factors).collect());
         let principal = self.service.authenticator().authenticate(caller).await?;
         let added = self.service.submit(caller, principal, operation).await?;
         // The rules store nothing if the same factor was added before. Then these recovery codes do
-        // not work.
+        // not work. If they were stored, the account's version is the revision of this command.
         let is_stored =
             matches!(added.effect, Effect::Object(change) if change.version == added.revision);
         if !is_stored {

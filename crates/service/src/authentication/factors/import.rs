@@ -16,6 +16,7 @@ use crate::{
 };
 
 const IMPORTING: &str = "importing credentials";
+/// Maximum number of identity providers to which one import links a user.
 const LINKS_MAX: usize = 16;
 
 /// The user who gets imported credentials.
@@ -119,6 +120,8 @@ impl Factors<'_> {
         Ok(service.propose(caller, admin, request, operation).await?)
     }
 
+    /// Converts exported credentials into records of the directory. Skips repeated passkeys.
+    /// A link with an empty subject becomes a request to unlink that provider.
     fn convert(self, foreign: ForeignCredentials) -> Result<ImportedCredentials, ImportError> {
         let mut credentials = ImportedCredentials::default();
         if let Some(seed) = &foreign.seed {
@@ -156,6 +159,7 @@ impl Factors<'_> {
     }
 
     /// Gives an app a client secret that an admin has chosen. Succeeds if the app has it already.
+    /// `allows_short` waives the minimum length, for a secret from another server.
     pub async fn import_client_secret(
         self,
         caller: &Caller,
@@ -207,18 +211,19 @@ impl Factors<'_> {
     }
 }
 
-/// The account that a passkey names by its user handle: its id, or for an imported passkey its
-/// former subject.
+/// The account that a passkey names by its user handle: its id, or for an imported passkey the id
+/// that it had at the other server.
 pub(super) fn passkey_owner(
     view: &ReadView,
     assertion: &PasskeyAssertion,
 ) -> Result<Option<DirectoryObject>, Fault> {
-    let by_id = match assertion.user() {
-        Some(id) => view.object(&ObjectId::from_bytes(id))?,
-        None => None,
-    };
-    match (by_id, assertion.imported_user_id()) {
-        (None, Some(subject)) => view.holder_of(FORMER_SUBJECT, subject),
-        (found, _) => Ok(found.filter(|found| found.kind.is_account())),
+    if let Some(id) = assertion.user()
+        && let Some(object) = view.object(&ObjectId::from_bytes(id))?
+    {
+        return Ok(object.kind.is_account().then_some(object));
+    }
+    match assertion.imported_user_id() {
+        Some(subject) => view.holder_of(FORMER_SUBJECT, subject),
+        None => Ok(None),
     }
 }

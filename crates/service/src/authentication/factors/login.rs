@@ -1,4 +1,9 @@
 //! Logins in a browser: by password, by password and second factor, or by a passkey alone.
+//!
+//! A login with a second factor takes three calls. [`Factors::begin_session`] checks the password,
+//! and returns an encrypted proof of that. With this proof, [`Factors::second_factor_prompt`] lists
+//! the user's factors, and [`Factors::finish_login`] verifies one and begins the session. An
+//! identity provider can replace the first call; see `provider.rs`.
 
 use quorid_directory::{
     AccountToken, DirectoryObject, DirectorySetting, LoginRequirement, NewTokenSpec, ObjectId,
@@ -19,6 +24,8 @@ use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
 /// Minimum session length for offering to stay logged in, in ms. A shorter session would expire
 /// overnight anyway.
 const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
+/// The `step` in the proof of a recovery code or a remembered device, which have none.
+const NO_STEP: u64 = 0;
 
 /// Properties of the browser in which a user logs in.
 #[derive(Debug, Default)]
@@ -34,7 +41,8 @@ pub struct BrowserStateAtLogin {
     pub remembers_device: bool,
     /// Whether the user wants to keep the session when the browser is closed.
     pub stays_logged_in: bool,
-    /// Proof that the browser has used a password link; empty if it has none.
+    /// Proof that the browser has used a password reset link; empty if it has none. With it, a
+    /// login confirms the user's second factors.
     pub receipt: String,
 }
 
@@ -139,8 +147,10 @@ impl Factors<'_> {
                 ..
             } = &principal
         {
-            // The read barrier of `find_login` also ensures that the revision of a passkey
-            // challenge is not older than the user's last login.
+            // A remembered device replaces the second factor. If this server finds none and may be
+            // missing recent logins, `find_login` passes a read barrier and looks again. That also
+            // ensures that the passkey challenge of the next page gets a revision that is not older
+            // than the user's last login.
             let device = self.service.find_login(
                 || self.remembered_device(&account, &browser.devices),
                 Option::is_some,
@@ -150,9 +160,9 @@ impl Factors<'_> {
                 let sealed = self.seal_step(step, Some(account), *password_version, &[])?;
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
-            let method = LoginWay::RememberedDevice;
+            let way = LoginWay::RememberedDevice;
             let first_step = FirstStep::without_link(account, principal);
-            let session = self.complete_login(caller, first_step, (method, Ok(proof)), browser);
+            let session = self.complete_login(caller, first_step, way, proof, browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         // The account has no second factor, so the password completes the login.
@@ -163,7 +173,7 @@ impl Factors<'_> {
         };
         self.service.submit(caller, principal, operation).await?;
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
-            persistent_cookie_lifetime_ms: self.cookie_lifetime_ms(browser),
+            persistent_cookie_lifetime_ms: self.chosen_cookie_lifetime_ms(browser),
             ..self.record_session_start(caller, account, LoginWay::Password, token)
         }))
     }
@@ -187,7 +197,7 @@ impl Factors<'_> {
     }
 
     /// Returns the lifetime in ms of the session cookie, if the user has chosen to stay logged in.
-    fn cookie_lifetime_ms(self, browser: &BrowserStateAtLogin) -> Option<u64> {
+    fn chosen_cookie_lifetime_ms(self, browser: &BrowserStateAtLogin) -> Option<u64> {
         if !browser.stays_logged_in {
             return None;
         }
@@ -203,6 +213,7 @@ impl Factors<'_> {
     }
 
     /// Finds a valid remembered device of the account among the tokens in a browser's cookies.
+    /// There is none for an account whose policy requires re-authentication.
     pub(super) fn remembered_device(
         self,
         account: &ObjectId,
@@ -221,7 +232,7 @@ impl Factors<'_> {
                 && owner.id == *account
                 && self.is_remembered(&token, remembered_ms)
             {
-                return Ok(Some(proof(&token, 0)));
+                return Ok(Some(proof(&token, NO_STEP)));
             }
         }
         Ok(None)
@@ -234,6 +245,8 @@ impl Factors<'_> {
         self.passkey_prompt(None, &[]).ok()
     }
 
+    /// Creates a login challenge. As a second factor, it is for `account` and its `allowed`
+    /// passkeys. For a login by a passkey alone, there is no account and the list is empty.
     fn passkey_prompt(
         self,
         account: Option<ObjectId>,
@@ -253,8 +266,9 @@ impl Factors<'_> {
         account: Option<ObjectId>,
         PasskeyChallenge { options, state }: PasskeyChallenge,
     ) -> Result<PasskeyPrompt, SecondFactorError> {
-        // The challenge's revision must not be older than the user's last login. So use `written`:
-        // `applied` may not include a login that this server has already answered.
+        // The rules detect a replay by the challenge's revision, so it must not be older than the
+        // user's last login. Hence `written`: `applied` may not include a login that this server
+        // has already answered.
         let revision = self.service.node.written();
         let challenge = self.seal_step(step, account, revision, &Zeroizing::new(state))?;
         Ok(PasskeyPrompt { options, challenge })
@@ -294,6 +308,7 @@ impl Factors<'_> {
         self,
         verified: &str,
     ) -> Result<(DirectoryObject, FirstStep), SecondFactorError> {
+        // The text does not show its step, but decrypts only for the right one.
         if let Ok(state) = self.open_step(SecondFactorStep::ProviderVerified, verified) {
             return self
                 .verified_by_provider(&state)?
@@ -327,7 +342,7 @@ impl Factors<'_> {
         self.service.read_barrier(caller).await?;
         let (account, first_step) = self.verified_account(verified)?;
         let tokens = self.service.node.read()?.tokens_at(&account.id, None)?;
-        let (mut method, proof) = match answer {
+        let (password_way, proof) = match answer {
             SecondFactorAnswer::Code(code) if is_totp_code(code) => (
                 LoginWay::PasswordAndCode,
                 self.verify_totp(caller, &first_step.principal, &tokens, code)
@@ -357,10 +372,15 @@ impl Factors<'_> {
         {
             self.report_wrong_factor(caller, &account, &error.to_string());
         }
-        if first_step.link.is_some() {
-            method = LoginWay::ProviderAndFactor;
-        }
-        self.complete_login(caller, first_step, (method, proof), browser)
+        let way = match first_step.link {
+            Some(_) => LoginWay::ProviderAndFactor,
+            None => password_way,
+        };
+        let logins = self.service.logins();
+        let proof = proof.inspect_err(|error| {
+            logins.record_factor_check(caller, account.id, way, Some(error));
+        })?;
+        self.complete_login(caller, first_step, way, proof, browser)
             .await
     }
 
@@ -378,11 +398,13 @@ impl Factors<'_> {
         let user = found.ok_or(SecondFactorError::UnknownPasskey)?;
         let account = user.id;
         let logins = self.service.logins();
-        let method = LoginWay::Passkey;
+        let way = LoginWay::Passkey;
+        // `login_block` gives the reason to record. `may_log_in` makes the same test, but is where
+        // the simulation plants a bug.
         if let Some(block) = user.login_block(self.service.clock.now())
             && !self.service.passwords().may_log_in(&user)
         {
-            logins.record_failure(caller, Some(account), method, block.into());
+            logins.record_failure(caller, Some(account), way, block.into());
             return Err(SecondFactorError::UnknownPasskey);
         }
         let tokens = self.service.node.read()?.tokens_at(&account, None)?;
@@ -392,12 +414,12 @@ impl Factors<'_> {
         if let Err(SecondFactorError::Passkey(error)) = &proof {
             self.report_wrong_factor(caller, &user, &error.to_string());
         }
-        let proof = proof.inspect_err(|error| {
-            logins.record_factor_check(caller, account, method, Some(error))
-        })?;
+        let proof = proof
+            .inspect_err(|error| logins.record_factor_check(caller, account, way, Some(error)))?;
+        // Without a password, the principal is the token record that stores the passkey.
         let id = proof.token;
         let first_step = FirstStep::without_link(account, Principal::Token { id, account });
-        self.complete_login(caller, first_step, (method, Ok(proof)), browser)
+        self.complete_login(caller, first_step, way, proof, browser)
             .await
     }
 
@@ -409,41 +431,40 @@ impl Factors<'_> {
         audit.record_denied_login(caller, user, reason);
     }
 
-    /// Begins the session if the factor was right, and records the outcome of the login.
+    /// Begins the session for a verified factor, and records the outcome: the rules can still
+    /// reject the factor, as for a replay.
     pub(super) async fn complete_login(
         self,
         caller: &Caller,
         first_step: FirstStep,
-        (method, proof): (LoginWay, Result<SecondFactorProof, SecondFactorError>),
+        way: LoginWay,
+        proof: SecondFactorProof,
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
         let account = first_step.account;
-        let session = match proof {
-            Ok(proof) => {
-                let session = self.log_in_with(caller, first_step, proof, browser);
-                session.await.map_err(SecondFactorError::from)
-            }
-            Err(error) => Err(error),
-        };
+        let session = self.log_in_with(caller, first_step, proof, browser).await;
+        let session = session.map_err(SecondFactorError::from);
         let error = session.as_ref().err();
         self.service
             .logins()
-            .record_factor_check(caller, account, method, error);
+            .record_factor_check(caller, account, way, error);
         session
     }
 
-    /// Verifies the signature of a passkey. `after_password_of` is the account whose password was
-    /// right, if there is one: only a challenge that was made after a password accepts a passkey
-    /// that has not verified its user.
+    /// Verifies the signature of a passkey. `first_step_account` is the account that has passed the
+    /// first step; `None` at a login by a passkey alone.
+    ///
+    /// The challenge must have been made for the same case. One for a second factor does not
+    /// require user verification (a PIN or a fingerprint), so it must not log anybody in alone.
     fn verify_passkey(
         self,
-        after_password_of: Option<ObjectId>,
+        first_step_account: Option<ObjectId>,
         tokens: &[AccountToken],
         challenge: &str,
         assertion: &PasskeyAssertion,
     ) -> Result<SecondFactorProof, SecondFactorError> {
         let state = self.open_step(SecondFactorStep::PasskeyLogin, challenge)?;
-        if state.account != after_password_of {
+        if state.account != first_step_account {
             return Err(SecondFactorError::Expired);
         }
         let (passkey, verifier) = of_kind(tokens, SecondFactorKind::Passkey)
@@ -513,8 +534,8 @@ impl Factors<'_> {
             session,
             device,
             link: first_step.link,
-            // A stolen password alone gives no password link. So a login from the browser that has
-            // used one confirms the user's unconfirmed factors.
+            // A thief who has only the password cannot get a password reset link. So if this
+            // browser has used one, the login confirms that the user's factors are their own.
             confirms: self.is_receipt_of(&browser.receipt, &account)?,
         }));
         let principal = first_step.principal;
@@ -522,7 +543,7 @@ impl Factors<'_> {
         Ok(NewBrowserSession {
             account,
             token,
-            persistent_cookie_lifetime_ms: self.cookie_lifetime_ms(browser),
+            persistent_cookie_lifetime_ms: self.chosen_cookie_lifetime_ms(browser),
             device: device_text.map(|text| (text, remembered_ms)),
         })
     }
@@ -578,11 +599,11 @@ fn verify_recovery_code(
     let mut codes = of_kind(tokens, SecondFactorKind::RecoveryCode);
     let found = codes.find(|(token, _)| token.digest.as_bytes().ct_eq(&digest).into());
     let (token, _) = found.ok_or(SecondFactorError::WrongCode)?;
-    Ok(proof(token, 0))
+    Ok(proof(token, NO_STEP))
 }
 
-/// The proof of a factor. `step` is the time step of a one-time code, or the revision of a
-/// passkey's challenge; 0 for other factors.
+/// The proof of a factor. The rules detect a replay by `step`: the time step of a one-time code, or
+/// the revision of a passkey's challenge.
 fn proof(token: &AccountToken, step: u64) -> SecondFactorProof {
     SecondFactorProof {
         token: token.id,

@@ -48,10 +48,11 @@ impl Factors<'_> {
             id: secret_id,
             account: link.provider,
         };
-        if has_second_factor(user) && (identity.is_fresh || !identity.login.is_trusted) {
+        let is_reauthentication = identity.is_fresh;
+        let provider_replaces_factor = identity.login.is_trusted && !is_reauthentication;
+        if has_second_factor(user) && !provider_replaces_factor {
             let device = self.remembered_device(&account, &browser.devices)?;
-            // A remembered device does not count for re-authentication.
-            let device = if identity.is_fresh { None } else { device };
+            let device = if is_reauthentication { None } else { device };
             let Some(proof) = device else {
                 let data =
                     Zeroizing::new([secret_id.as_bytes(), link.to_string().as_bytes()].concat());
@@ -65,7 +66,7 @@ impl Factors<'_> {
                 link: Some(link),
             };
             let session =
-                self.complete_login(caller, first_step, (LoginWay::Provider, Ok(proof)), browser);
+                self.complete_login(caller, first_step, LoginWay::Provider, proof, browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         let (session, token) = self.new_session_token(&account, browser)?;
@@ -86,14 +87,9 @@ impl Factors<'_> {
         self,
         state: &SecondFactorStepState,
     ) -> Result<Option<(DirectoryObject, FirstStep)>, ServiceError> {
-        // `begin_by_provider` has sealed the id of the provider's secret, followed by the link.
-        let parts = state
-            .data
-            .split_first_chunk()
-            .and_then(|(secret_id, link)| {
-                Some((*secret_id, Link::parse(str::from_utf8(link).ok()?)?))
-            });
-        let (Some(account), Some((secret_id, link))) = (state.account, parts) else {
+        let (Some(account), Some((secret_id, link))) =
+            (state.account, parse_step_data(&state.data))
+        else {
             return Ok(None);
         };
         let view = self.service.node.read()?;
@@ -101,8 +97,8 @@ impl Factors<'_> {
             && link
                 .active_provider(&view, self.service.clock.now())?
                 .is_some();
-        // The account must be unchanged since the first step, because a later denial by the
-        // provider raises its version.
+        // If the provider has denied the user since the first step, that has raised the account's
+        // version. So any change after the sealed revision invalidates the step.
         let user = view.object(&account)?.filter(|user| {
             is_linked
                 && user.version <= state.revision
@@ -110,7 +106,7 @@ impl Factors<'_> {
                 && has_second_factor(user)
         });
         let principal = Principal::Token {
-            id: TokenId::from_bytes(secret_id),
+            id: secret_id,
             account: link.provider,
         };
         let first_step = FirstStep {
@@ -120,4 +116,12 @@ impl Factors<'_> {
         };
         Ok(user.map(|user| (user, first_step)))
     }
+}
+
+/// Parses the data that `begin_by_provider` has sealed: the bytes of the id of the provider's
+/// secret, followed by the link as text.
+fn parse_step_data(data: &[u8]) -> Option<(TokenId, Link)> {
+    let (secret_id, link) = data.split_first_chunk()?;
+    let link = Link::parse(str::from_utf8(link).ok()?)?;
+    Some((TokenId::from_bytes(*secret_id), link))
 }

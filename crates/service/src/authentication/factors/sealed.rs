@@ -1,4 +1,7 @@
 //! Encrypted state of a login or an enrolment, which the browser carries from one page to the next.
+//!
+//! The plaintext is the expiry time and the revision (8 bytes each, big-endian), the account id (16
+//! bytes), and the data of the step.
 
 use std::sync::Arc;
 
@@ -7,6 +10,9 @@ use zeroize::Zeroizing;
 
 use super::{Factors, SecondFactorError};
 use crate::{Issuer, SsoAvailability};
+
+/// Stands in the place of the account id if a state has none.
+const NO_ACCOUNT: [u8; 16] = [0; 16];
 
 /// Step of a login or an enrolment for which a state is encrypted. A state is valid for its own
 /// step only.
@@ -19,14 +25,16 @@ pub(super) enum SecondFactorStep {
     ProviderVerified,
     PasskeyLogin,
     PasskeyEnrolment,
-    /// A newcomer makes a passkey at a password link. The data begins with the id of the link.
+    /// A user without a sign-in method registers a passkey via a password reset link. The data
+    /// begins with the id of the link.
     FirstPasskey,
     TotpEnrolment,
-    /// A password link was used.
+    /// A password reset link was used. This state is the receipt that confirms second factors.
     LinkUsed,
 }
 
 impl SecondFactorStep {
+    /// The label under which the state is encrypted. Decrypting it under another one fails.
     fn purpose(self) -> &'static str {
         match self {
             Self::PasswordVerified => "verified password",
@@ -57,10 +65,11 @@ pub(super) struct SecondFactorStepState {
     /// Id of the user; `None` at a login with a passkey alone, because the passkey will name the
     /// user.
     pub(super) account: Option<ObjectId>,
-    /// Version of the verified or new password. For other steps, the revision at which the page was
-    /// made.
+    /// For `PasswordVerified` and `LinkUsed`, the version of the account's password. For other
+    /// steps, the revision at which the state was encrypted.
     pub(super) revision: Revision,
-    /// Challenge for a passkey, or the seed of a new authenticator app.
+    /// Depends on the step: the challenge for a passkey, the seed of a new authenticator app, the
+    /// identity at a provider, or nothing.
     pub(super) data: Zeroizing<Vec<u8>>,
 }
 
@@ -83,8 +92,7 @@ impl Factors<'_> {
         data: &[u8],
     ) -> Result<String, SecondFactorError> {
         let expires = self.service.clock.now().after(step.lifetime_ms());
-        // An id of all zeros stands for no account.
-        let account = account.map_or([0; 16], |id| *id.as_bytes());
+        let account = account.map_or(NO_ACCOUNT, |id| *id.as_bytes());
         let parts: [&[u8]; 4] = [
             &expires.0.to_be_bytes(),
             &revision.0.to_be_bytes(),
@@ -110,7 +118,7 @@ impl Factors<'_> {
             let (account, data) = rest.split_first_chunk()?;
             let is_valid = self.service.clock.now() < Time(u64::from_be_bytes(*expires));
             is_valid.then(|| SecondFactorStepState {
-                account: (*account != [0; 16]).then(|| ObjectId::from_bytes(*account)),
+                account: (*account != NO_ACCOUNT).then(|| ObjectId::from_bytes(*account)),
                 revision: Revision(u64::from_be_bytes(*revision)),
                 data: Zeroizing::new(data.to_vec()),
             })

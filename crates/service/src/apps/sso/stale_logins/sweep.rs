@@ -8,6 +8,7 @@
 //! revoked yet. `cursor.passes` is the number of passes still to do, including the running one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use quorid_directory::{
     AffectedAccounts, GroupMembership, ObjectId, Revision, StateView as _, SweepCursor, Time,
@@ -93,9 +94,7 @@ impl Sweep {
 
     /// Does a bounded part of each kind of work, and checks the accounts that it comes across.
     pub(super) fn step(&mut self, view: &ReadView, now: Time) -> Result<Step, Fault> {
-        if self.cursor.passes == 0
-            && now.0.abs_diff(self.cursor.last_pass_end.0) >= ROUTINE_INTERVAL_MS
-        {
+        if !self.has_pass() && now.0.abs_diff(self.cursor.last_pass_end.0) >= ROUTINE_INTERVAL_MS {
             self.cursor.passes = 1;
             self.is_routine = true;
         }
@@ -109,19 +108,27 @@ impl Sweep {
                 stale.push(account);
             }
         }
-        let has_pass = self.cursor.passes > 0;
-        let pace = if has_more_changes || !self.walks.is_empty() || (has_pass && !self.is_routine) {
+        Ok(Step {
+            stale,
+            pace: self.pace(has_more_changes),
+            cursor: self.cursor_to_store(now),
+        })
+    }
+
+    /// Whether a pass over all accounts is running, or about to begin.
+    fn has_pass(&self) -> bool {
+        self.cursor.passes > 0
+    }
+
+    fn pace(&self, has_more_changes: bool) -> Pace {
+        let has_urgent_pass = self.has_pass() && !self.is_routine;
+        if has_more_changes || !self.walks.is_empty() || has_urgent_pass {
             Pace::Urgent
-        } else if has_pass {
+        } else if self.has_pass() {
             Pace::Routine
         } else {
             Pace::Idle
-        };
-        Ok(Step {
-            stale,
-            cursor: self.cursor_to_store(now),
-            pace,
-        })
+        }
     }
 
     /// Schedules the work for the next changes in the history. Returns whether more may follow.
@@ -169,14 +176,16 @@ impl Sweep {
                     next_cause: None,
                 });
                 walk.cause = walk.cause.min(cause);
+                // A walk that has begun has visited some members before this change.
                 if walk.after.is_some() {
                     walk.next_cause = Some(walk.next_cause.map_or(cause, |next| next.min(cause)));
                 }
             }
-            // Finish the current pass, then run another. Restarting would never reach the last
-            // accounts while changes keep coming.
             AffectedAccounts::Everybody => {
-                self.cursor.passes = if self.cursor.account == START { 1 } else { 2 };
+                // Finish a pass that has begun, then run another. Restarting would never reach the
+                // last accounts while changes keep coming.
+                let has_begun = self.cursor.account != START;
+                self.cursor.passes = if has_begun { 2 } else { 1 };
                 self.is_routine = false;
             }
         }
@@ -192,15 +201,17 @@ impl Sweep {
         while rows < STEP_ROWS
             && let Some((group, mut walk)) = self.next_walk()
         {
-            let step = view.members_step(&group, walk.after.as_ref(), STEP_ROWS - rows)?;
-            rows += 1 + step.members.len();
-            for membership in step.members {
+            let page = view.members_step(&group, walk.after.as_ref(), STEP_ROWS - rows)?;
+            rows += 1 + page.members.len();
+            for membership in page.members {
                 // An account is checked in this step, and a nested group gets a walk of its own.
                 let member = AffectedAccounts::member(membership.kind, membership.member);
                 self.schedule(member, walk.cause, accounts);
             }
-            if step.next.is_some() {
-                walk.after = step.next;
+            // `next_walk` has removed the walk. Put it back if it is unfinished, or begin a new one
+            // if a change came in meanwhile.
+            if page.next.is_some() {
+                walk.after = page.next;
                 self.walks.insert(group, walk);
             } else if let Some(cause) = walk.next_cause {
                 self.schedule(AffectedAccounts::Members(group), cause, accounts);
@@ -212,10 +223,10 @@ impl Sweep {
 
     /// Removes and returns the walk of the group after `last_group`, wrapping around at the end.
     fn next_walk(&mut self) -> Option<(ObjectId, Walk)> {
-        let mut later = self.walks.range(self.last_group..).map(|(group, _)| group);
-        self.last_group = *later
-            .find(|group| **group != self.last_group)
-            .or(self.walks.keys().next())?;
+        let later = (Bound::Excluded(self.last_group), Bound::Unbounded);
+        let next = self.walks.range(later).next();
+        let (group, _) = next.or(self.walks.first_key_value())?;
+        self.last_group = *group;
         self.walks.remove_entry(&self.last_group)
     }
 
@@ -227,7 +238,7 @@ impl Sweep {
         now: Time,
         accounts: &mut BTreeSet<ObjectId>,
     ) -> Result<(), Fault> {
-        if self.cursor.passes == 0 {
+        if !self.has_pass() {
             return Ok(());
         }
         // The highest token id skips all tokens of the account that was visited last.
@@ -252,7 +263,8 @@ impl Sweep {
         Ok(())
     }
 
-    /// Returns the cursor if storing it would save the next leader at least one step.
+    /// Returns the cursor if storing it would save the next leader at least one step, and the last
+    /// one is old enough. From then on, it counts as stored.
     fn cursor_to_store(&mut self, now: Time) -> Option<SweepCursor> {
         if self.rows_since_stored < STEP_ROWS
             || now.0.abs_diff(self.cursor_stored_at.0) < NOTE_INTERVAL_MS
@@ -262,6 +274,7 @@ impl Sweep {
         self.rows_since_stored = 0;
         self.cursor_stored_at = now;
         // Walks are not stored, so the next leader must read the changes that caused them again.
+        // Reading continues after the stored revision, hence the revision before each cause.
         let unfinished = self.walks.values().map(|walk| Revision(walk.cause.0 - 1));
         Some(SweepCursor {
             revision: unfinished.fold(self.cursor.revision, Revision::min),
