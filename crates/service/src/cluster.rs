@@ -27,7 +27,7 @@ use super::{AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError}
 /// in ms.
 const AHEAD_MAX_MS: u64 = 3_600_000;
 
-/// Certificate revocations: for each owner, certificates that were issued until the given time are
+/// Certificate revocations: for each holder, certificates that were issued until the given time are
 /// refused.
 pub type RevocationTimesByHolder = BTreeMap<HolderName, Time>;
 
@@ -232,10 +232,12 @@ impl Cluster<'_> {
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let remove = async {
             let departure = self.service.node.begin_removal(name).await?;
-            // An interrupted replacement may have left another member with the same name, a
-            // namesake. If it is unreachable, its certificate cannot be read, and `namesake_issued`
-            // fails. That must not block the removal, so nothing is revoked now: removing the
-            // namesake later revokes the certificates of both.
+            // Certificates are revoked by server name. An interrupted replacement may have left
+            // another member with that name, a namesake, whose certificate must stay valid.
+            // `namesake_issued` returns its time of issue, or `Ok(None)` if there is no namesake.
+            //
+            // It fails if the namesake is unreachable. That must not block the removal, so nothing
+            // is revoked then: removing the namesake later revokes the certificates of both.
             if let Ok(namesake_issued_at) = departure.namesake_issued().await {
                 self.revoke_departing(caller, name, namesake_issued_at)
                     .await?;
@@ -281,17 +283,22 @@ impl Cluster<'_> {
         namesake_issued_at: Option<Time>,
     ) -> Result<(), ServiceError> {
         let now = self.service.clock.now();
-        let issued_until = namesake_issued_at.map_or(now, |time| Time(time.0.saturating_sub(1)));
+        let issued_until = match namesake_issued_at {
+            // The limit is inclusive, so it is 1 ms before the certificate that must stay valid.
+            Some(issued_at) => Time(issued_at.0.saturating_sub(1)),
+            None => now,
+        };
         let holder = HolderName::Server(CommonName::from_certificate(name));
         self.revoke_certificates(caller, holder, Some(issued_until), None)
             .await?;
         Ok(())
     }
 
-    /// Returns the members that may have replaced a server whose certificates are still valid,
-    /// because versions before 0.6 did not revoke them. Names of former members are not stored, so
-    /// this infers them from gaps in the server ids. A restore leaves gaps too, so it then returns
-    /// none.
+    /// Returns the members that may have replaced a server whose certificates are still valid.
+    /// Versions before 0.6 did not revoke the certificates of a replaced server.
+    ///
+    /// Names of former members are not stored, so replacements are inferred from gaps in the server
+    /// ids. A restore leaves gaps too, so the result is empty for a restored cluster.
     pub fn unrevoked_replacements(self) -> Result<Vec<String>, ServiceError> {
         let view = self.service.node.read()?;
         if !view.restores()?.is_empty() {
@@ -301,7 +308,7 @@ impl Cluster<'_> {
         let revoked_names: Vec<_> = revoked.keys().filter_map(HolderName::server).collect();
         let members = &self.observed().servers;
         // Ids count up from 1 and are never reused, so the highest is the number of servers that
-        // have joined. None was missed if each of them is still a member or was revoked.
+        // have joined. No revocation is missing if each of them is still a member or was revoked.
         let servers_joined = members.last().map_or(0, |member| member.id);
         let servers_accounted_for = (members.len() + revoked_names.len()) as u64;
         if servers_joined <= servers_accounted_for {
@@ -399,8 +406,8 @@ impl Cluster<'_> {
         revoked_in(&self.service.read_as_admin(caller, what).await?)
     }
 
-    /// Revokes certificates on all servers and closes connections that use them. Returns all
-    /// revocations.
+    /// Revokes the holder's certificates that were issued until `issued_until` (by default, now).
+    /// All servers close the connections that use them. Returns all revocations.
     pub async fn revoke_certificates(
         self,
         caller: &Caller,
@@ -448,8 +455,9 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    /// Changes the members or the leader of the Raft cluster, after checking that the client is an
-    /// admin.
+    /// Runs `change`, which changes the members or the leader of the Raft cluster, after checking
+    /// that the client is an admin. `action` and `server` are only for the audit log; an empty
+    /// `server` means none.
     async fn change_members(
         self,
         caller: &Caller,

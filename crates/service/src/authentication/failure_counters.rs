@@ -6,9 +6,11 @@
 //! | account and address, after a successful login | logins from this address |
 //! | address | its logins to accounts that it is new for |
 //!
-//! So attackers cannot lock users out at the addresses from which they usually log in. Repeating
-//! the last wrong password does not count as another failure, because a client with an old password
-//! may send it for days.
+//! An address is *familiar* to an account once the account has logged in from it. The rows are the
+//! variants of [`CounterKey`], in which *source* means the client's address.
+//!
+//! Thus attackers cannot lock users out at familiar addresses. Repeating the last wrong password
+//! does not count as another failure, because a client with an old password may send it for days.
 
 use std::{
     collections::HashMap,
@@ -131,6 +133,7 @@ impl WrongPasswordDigest {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct AttemptOrigin {
     pub(crate) target: LoginTarget,
+    /// IP address of the client, if it is known.
     pub(crate) source: Option<SourceAddress>,
     /// Whether many users share the client address. Then the address has no counter for wrong
     /// passwords.
@@ -161,11 +164,18 @@ impl CounterKey {
 struct Counter {
     failures: u32,
     last_failure: Instant,
-    /// Keyed hash of the last wrong password.
-    password_hash: u64,
+    /// Keyed hash of the last wrong password, by which a repetition is recognized.
+    password_fingerprint: u64,
     /// Revision at which the account was locked. If the account has a later version that is not
     /// locked, somebody has unlocked it.
     locked_at: Option<Revision>,
+}
+
+impl Counter {
+    /// Whether the failures still count. They are forgotten `limits.lock` after the last one.
+    fn is_recent(&self, limits: WrongPasswordLimits, now: Instant) -> bool {
+        now < self.last_failure + limits.lock
+    }
 }
 
 /// Result of counting a wrong password: the number of wrong passwords so far, and whether the limit
@@ -210,30 +220,27 @@ impl FailureCounters {
         // The account's counter applies, and possibly that of the address. The longer delay wins,
         // and the failures of both determine the priority in the queue for password hashes.
         let keys = [Some(target_key), source_counter_key(origin, target_key)];
-        let counts = keys.into_iter().flatten();
-        let counts = counts.filter_map(|key| Some((key, self.recent_counter(key, limits, now)?)));
         let mut failures = 0_u32;
         let mut until = now;
-        for (key, count) in counts {
-            failures = failures.saturating_add(count.failures);
-            until = until.max(count.last_failure + delay_after(key, count.failures, limits));
+        for key in keys.into_iter().flatten() {
+            if let Some(counter) = self.recent_counter(key, limits, now) {
+                let delay = delay_after(key, counter.failures, limits);
+                until = until.max(counter.last_failure + delay);
+                failures = failures.saturating_add(counter.failures);
+            }
         }
         if until > now {
             return Err(until - now);
         }
-        Ok(match target_key {
-            CounterKey::Familiar(..) if failures == 0 => PasswordHashPriority::Known,
-            CounterKey::Familiar(..) | CounterKey::Target(_) | CounterKey::Source(_) => {
-                PasswordHashPriority::Unknown {
-                    from: if origin.is_shared {
-                        None
-                    } else {
-                        origin.source
-                    },
-                    failures,
-                }
-            }
-        })
+        if matches!(target_key, CounterKey::Familiar(..)) && failures == 0 {
+            return Ok(PasswordHashPriority::Known);
+        }
+        let from = if origin.is_shared {
+            None
+        } else {
+            origin.source
+        };
+        Ok(PasswordHashPriority::Unknown { from, failures })
     }
 
     /// Whether recent wrong passwords were counted for the account.
@@ -270,13 +277,14 @@ impl FailureCounters {
         // Only the counter for this pair of account and client address is reset. If a login also
         // reset the account's counter for all other addresses, attackers would get new attempts
         // each time.
-        if let key @ CounterKey::Familiar(..) = self.counter_key(origin) {
+        let key = self.counter_key(origin);
+        if matches!(key, CounterKey::Familiar(..)) {
             self.counts.remove(&key);
         }
         self.record_known_address(origin, now);
     }
 
-    /// Records that a client has logged in to the account from this address.
+    /// Makes the address familiar to the account, without resetting any counter.
     pub(crate) fn record_known_address(&mut self, origin: AttemptOrigin, now: Instant) {
         if let Some(source) = origin.source {
             make_room(&mut self.familiar, |last| *last);
@@ -293,9 +301,9 @@ impl FailureCounters {
         now: Instant,
     ) -> FailureCount {
         let key = self.counter_key(origin);
-        let password_hash = self.hash_key.hash_one(password);
+        let password_fingerprint = self.hash_key.hash_one(password);
         if let Some(count) = self.recent_counter(key, limits, now)
-            && count.password_hash == password_hash
+            && count.password_fingerprint == password_fingerprint
         {
             return FailureCount {
                 failures: count.failures,
@@ -303,9 +311,9 @@ impl FailureCounters {
             };
         }
         if let Some(source) = source_counter_key(origin, key) {
-            self.increment(source, password_hash, limits, now);
+            self.increment(source, password_fingerprint, limits, now);
         }
-        let failures = self.increment(key, password_hash, limits, now);
+        let failures = self.increment(key, password_fingerprint, limits, now);
         FailureCount {
             failures,
             reached_limit: failures == limits.failures_max,
@@ -316,7 +324,7 @@ impl FailureCounters {
     fn increment(
         &mut self,
         key: CounterKey,
-        password_hash: u64,
+        password_fingerprint: u64,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> u32 {
@@ -324,9 +332,9 @@ impl FailureCounters {
             .recent_counter(key, limits, now)
             .map_or(0, |counter| counter.failures);
         // Expired counters are evicted first, then those with the fewest failures.
-        make_room(&mut self.counts, |count| {
-            if now < count.last_failure + limits.lock {
-                count.failures
+        make_room(&mut self.counts, |counter| {
+            if counter.is_recent(limits, now) {
+                counter.failures
             } else {
                 0
             }
@@ -334,7 +342,7 @@ impl FailureCounters {
         let count = Counter {
             failures: before.saturating_add(1),
             last_failure: now,
-            password_hash,
+            password_fingerprint,
             locked_at: None,
         };
         self.counts.insert(key, count);
@@ -348,8 +356,8 @@ impl FailureCounters {
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> Option<&Counter> {
-        let count = self.counts.get(&key)?;
-        (now < count.last_failure + limits.lock).then_some(count)
+        let counter = self.counts.get(&key)?;
+        counter.is_recent(limits, now).then_some(counter)
     }
 }
 
@@ -365,8 +373,9 @@ fn source_counter_key(origin: AttemptOrigin, target_key: CounterKey) -> Option<C
 
 /// Returns the login delay after this number of wrong passwords.
 fn delay_after(key: CounterKey, failures: u32, limits: WrongPasswordLimits) -> Duration {
-    let counts_for_account = !matches!(key, CounterKey::Source(_));
-    if counts_for_account && limits.failures_max > 0 && failures >= limits.failures_max {
+    // Only accounts are locked, never addresses.
+    let can_lock = limits.failures_max > 0 && !matches!(key, CounterKey::Source(_));
+    if can_lock && failures >= limits.failures_max {
         return limits.lock;
     }
     let Some(doublings) = failures.checked_sub(key.undelayed_failures() + 1) else {

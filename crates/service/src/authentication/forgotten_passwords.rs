@@ -19,7 +19,7 @@ use crate::{Caller, Passwords, Recipient, ServiceError, TokenCreationRequest};
 /// Validity of a password link that was sent by email, in ms.
 const LIFETIME_MS: u64 = 60 * 60 * 1_000;
 /// Maximum number of password links that one client address may request within a day.
-const FROM_SOURCE_MAX: usize = 20;
+const REQUESTS_PER_DAY_MAX: usize = 20;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum number of client addresses whose requests for password links are remembered. When a
 /// further address sends a request, the address with the oldest last request is removed.
@@ -34,7 +34,8 @@ pub struct PasswordResetLinkEmail {
     pub code: Zeroizing<String>,
     /// Time at which the password link expires.
     pub expires: Time,
-    /// Whether the link only confirms MFA methods, because an LDAP source checks the password.
+    /// Whether the link only confirms MFA methods. It then sets no password, because an LDAP source
+    /// checks the user's password.
     pub only_confirms: bool,
 }
 
@@ -46,7 +47,6 @@ impl PasswordResetRateLimiter {
     /// Whether this client address may request another password link. Records the request if so.
     fn try_admit(&self, source: SourceAddress, now: Instant) -> bool {
         let mut requests = self.0.lock();
-        let is_recent = |time: &Instant| now < *time + DAY;
         if requests.len() >= SOURCES_MAX && !requests.contains_key(&source) {
             let oldest = requests.iter().min_by_key(|(_, times)| times.last());
             if let Some(oldest) = oldest.map(|(source, _)| *source) {
@@ -54,8 +54,8 @@ impl PasswordResetRateLimiter {
             }
         }
         let times = requests.entry(source).or_default();
-        times.retain(is_recent);
-        let is_allowed = times.len() < FROM_SOURCE_MAX;
+        times.retain(|time| now < *time + DAY);
+        let is_allowed = times.len() < REQUESTS_PER_DAY_MAX;
         if is_allowed {
             times.push(now);
         }
@@ -89,19 +89,19 @@ impl Passwords<'_> {
             |account: &DirectoryObject| self.may_log_in(account) && !account.text(MAIL).is_empty();
         let found = find_by_any_name(&view, name)?.filter(gets_email);
         drop(view);
-        let (id, secret) = self.service.tokens().generate();
+        let (token_id, secret) = self.service.tokens().generate();
         let Some(account) = found else {
             // Write a Raft log entry even if no link is sent: recording the use of a token that
             // does not exist changes nothing. Otherwise the length of the log, which anybody can
             // read, would reveal which accounts exist.
-            self.service.authenticator().propose_use(caller, id);
+            self.service.authenticator().propose_use(caller, token_id);
             return Ok(None);
         };
         let now = self.service.clock.now();
-        let address = account.text(MAIL).to_owned();
+        let email = account.text(MAIL).to_owned();
         let owner = ObjectSelector::AccountId(account.id);
         let link = TokenCreationRequest::password_link(owner, Some(LIFETIME_MS), None, None);
-        let operation = link.operation(id, &secret);
+        let operation = link.operation(token_id, &secret);
         // The state machine enforces the limit of password links for each account, because requests
         // may reach several servers at the same time.
         let proposed = self
@@ -112,15 +112,15 @@ impl Passwords<'_> {
                 sent to account {}: {why}", account.id);
             return Ok(None);
         }
-        // If the email address changed just before the link was stored, that change did not revoke
-        // the link, so it must not be sent.
+        // A change of the email address revokes only the links that exist by then. If it came just
+        // before this link was stored, the link is valid and must not go to the old address.
         let current = self.service.node.read()?.object(&account.id)?;
-        if current.is_none_or(|current| current.text(MAIL) != address) {
+        if current.is_none_or(|current| current.text(MAIL) != email) {
             return Ok(None);
         }
         Ok(Some(PasswordResetLinkEmail {
             recipient: Recipient::new(&account),
-            code: secret.text(id),
+            code: secret.text(token_id),
             expires: now.after(LIFETIME_MS),
             only_confirms: self.service.sources().password_source(&account)?.is_some(),
         }))
@@ -137,8 +137,8 @@ mod tests {
         let now = Instant::now();
         let source =
             |number: u32| SourceAddress::from_ip(std::net::Ipv4Addr::from_bits(number).into());
-        let first = (0..2 * FROM_SOURCE_MAX).filter(|_| asked.try_admit(source(1), now));
-        assert_eq!(first.count(), FROM_SOURCE_MAX);
+        let first = (0..2 * REQUESTS_PER_DAY_MAX).filter(|_| asked.try_admit(source(1), now));
+        assert_eq!(first.count(), REQUESTS_PER_DAY_MAX);
         assert!(asked.try_admit(source(2), now));
         assert!(asked.try_admit(source(1), now + DAY));
         // When the limit of remembered client addresses is reached, a new address is accepted and

@@ -15,6 +15,9 @@
 //!
 //! An *LDAP source* is an external directory that checks the passwords of its users by a bind. It
 //! is unrelated to `origin.source`, which is the client's address.
+//!
+//! A parameter `leader` is set only on a follower that knows the Raft leader. It is this server's
+//! own node, through which the leader is reached.
 
 use std::{
     sync::{
@@ -120,21 +123,19 @@ impl PasswordGuessThrottle {
         }
     }
 
-    /// Checks a password, unless the client must wait after earlier wrong passwords. `locked` tells
-    /// whether the account is locked. On a follower, `leader` is the node through which the Raft
-    /// leader, which also counts wrong passwords, is reached. If `ldap_source` is set, a bind there
-    /// replaces the comparison with the stored hash.
+    /// Checks a password, unless the client must wait after earlier wrong passwords, and counts a
+    /// failure. If `ldap_source` is set, a bind there replaces the comparison with the stored hash.
     pub(crate) async fn check(
         &self,
         attempt: LoginAttempt<'_>,
-        locked: bool,
+        is_locked: bool,
         limits: WrongPasswordLimits,
         leader: Option<&RaftNode>,
         ldap_source: Option<&SourceCheck<'_>>,
     ) -> Result<PasswordCheckResult, ServiceError> {
         let origin = self.origin(attempt.caller, attempt.target());
         let counter_key = self.counters.lock().counter_key(origin);
-        if !locked && let Some(account) = attempt.account {
+        if !is_locked && let Some(account) = attempt.account {
             self.counters
                 .lock()
                 .reset_if_unlocked(origin, account.version);
@@ -142,8 +143,8 @@ impl PasswordGuessThrottle {
         // A login to a locked account from a new address is refused even if this server has not
         // counted the wrong passwords. The stored hash is withheld, so the response and its
         // duration are the same as for a wrong password.
-        let is_locked_out =
-            locked && !attempt.is_proven && matches!(counter_key, CounterKey::Target(_));
+        let is_new_address = matches!(counter_key, CounterKey::Target(_));
+        let is_locked_out = is_locked && is_new_address && !attempt.is_proven;
         let verifier = if is_locked_out {
             None
         } else {
@@ -160,14 +161,10 @@ impl PasswordGuessThrottle {
         };
         // Other servers may have counted more wrong passwords. So once this server has counted one,
         // the Raft leader decides whether the client must wait, and is told of a success.
-        let has_failures = || {
-            self.counters
-                .lock()
-                .has_failures(origin, limits, Instant::now())
-        };
-        let asks_leader = leader.is_some() && !attempt.is_proven && has_failures();
-        let leader_to_notify = if asks_leader { leader } else { None };
-        if let Some(node) = leader_to_notify {
+        let asks_leader =
+            leader.is_some() && !attempt.is_proven && self.has_failures_at(origin, limits);
+        let leader_to_ask = if asks_leader { leader } else { None };
+        if let Some(node) = leader_to_ask {
             let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Unchecked);
             if let Some(decision) = node.count_guess(guess).await
                 && !decision.wait.is_zero()
@@ -175,38 +172,19 @@ impl PasswordGuessThrottle {
                 return Err(self.refuse(decision.wait));
             }
         }
-        // The attempt is allowed, so compare the passwords.
-        let target = origin.target.bytes();
-        let scope = attempt.caller.scope(&target);
-        // An LDAP source counts every wrong bind towards its own lockout. So only one password is
-        // tried, and its digest is unique, which makes a repetition count here too.
+        // An LDAP source counts a repeated wrong password towards its own lockout. A unique digest
+        // makes the repetition count here too.
         let unique_digest = ldap_source.map(|_| self.unique_digest());
-        let attempts_max = if ldap_source.is_some() { 1 } else { usize::MAX };
-        for password in attempt.passwords.iter().take(attempts_max) {
-            // Compute a hash for users of a source too, so that timing does not reveal them.
-            let hash = if ldap_source.is_some() {
-                None
-            } else {
-                verifier.clone()
-            };
-            let verified = self
-                .passwords
-                .verify((*password).clone(), hash, priority, scope);
-            let mut is_right = verified.await?;
-            // Without a `verifier`, the account may not log in, so the source is not asked.
-            if let Some(ldap_source) = ldap_source
-                && verifier.is_some()
-            {
-                is_right = Box::pin(ldap_source.bind(password)).await?;
+        let is_right = self
+            .compare(&attempt, origin.target, verifier, priority, ldap_source)
+            .await?;
+        if is_right {
+            self.counters.lock().record_success(origin, Instant::now());
+            if let Some(node) = leader_to_ask {
+                let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
+                node.count_guess(guess).await;
             }
-            if is_right {
-                self.counters.lock().record_success(origin, Instant::now());
-                if let Some(node) = leader_to_notify {
-                    let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
-                    node.count_guess(guess).await;
-                }
-                return Ok(PasswordCheckResult::Right);
-            }
+            return Ok(PasswordCheckResult::Right);
         }
         // No password was right. Together they count as one failure.
         let Some(password) = attempt.passwords.first() else {
@@ -218,9 +196,42 @@ impl PasswordGuessThrottle {
             unique_digest.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
         let username = attempt.username();
         let reached_limit = self
-            .count_failed_login(attempt.caller, &username, (origin, digest), limits, leader)
+            .count_failed_login(attempt.caller, &username, origin, digest, limits, leader)
             .await;
         Ok(PasswordCheckResult::Wrong { reached_limit })
+    }
+
+    /// Whether a password of the attempt is right. `verifier` replaces that of the attempt; without
+    /// one, every password is wrong, but takes as long to check.
+    async fn compare(
+        &self,
+        attempt: &LoginAttempt<'_>,
+        target: LoginTarget,
+        verifier: Option<StoredHash>,
+        priority: PasswordHashPriority,
+        ldap_source: Option<&SourceCheck<'_>>,
+    ) -> Result<bool, ServiceError> {
+        let target = target.bytes();
+        let scope = attempt.caller.scope(&target);
+        let pool = &self.passwords;
+        // Every wrong bind counts towards the source's lockout, so only one password is tried.
+        if let Some(ldap_source) = ldap_source
+            && let Some(&password) = attempt.passwords.first()
+        {
+            // Compute a hash for users of a source too, so that timing does not reveal them.
+            pool.verify(password.clone(), None, priority, scope).await?;
+            if verifier.is_none() {
+                return Ok(false);
+            }
+            return Box::pin(ldap_source.bind(password)).await;
+        }
+        for &password in attempt.passwords {
+            let is_right = pool.verify(password.clone(), verifier.clone(), priority, scope);
+            if is_right.await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Counts a bind that an LDAP source has not answered as a wrong password. Returns true if the
@@ -233,18 +244,16 @@ impl PasswordGuessThrottle {
         leader: Option<&RaftNode>,
     ) -> bool {
         let origin = self.origin(caller, LoginTarget::of_account(account));
-        let failure = (origin, self.unique_digest());
-        self.count_failed_login(caller, account.username(), failure, limits, leader)
+        let digest = self.unique_digest();
+        self.count_failed_login(caller, account.username(), origin, digest, limits, leader)
             .await
     }
 
     /// A digest that no earlier attempt had, at this server or, almost certainly, at another.
     fn unique_digest(&self) -> WrongPasswordDigest {
-        WrongPasswordDigest(
-            self.next_unique_digest
-                .fetch_add(1, Ordering::Relaxed)
-                .max(1),
-        )
+        let next = self.next_unique_digest.fetch_add(1, Ordering::Relaxed);
+        // In messages between servers, a digest of zero means that there is no digest.
+        WrongPasswordDigest(next.max(1))
     }
 
     /// Counts an invalid access token for the client's address, unless that address must already
@@ -260,19 +269,20 @@ impl PasswordGuessThrottle {
         let origin = self.origin(caller, LoginTarget::of_token(token.id));
         self.priority_or_throttle(origin, limits)?;
         let log_name = format!("token {}", token.id);
-        let failure = (origin, WrongPasswordDigest::of_token(token));
-        self.count_failed_login(caller, &log_name, failure, limits, leader)
+        let digest = WrongPasswordDigest::of_token(token);
+        self.count_failed_login(caller, &log_name, origin, digest, limits, leader)
             .await;
         Ok(())
     }
 
     /// Counts a wrong password or access token at this server and at the Raft leader. Returns true
-    /// if the failure reached the limit.
+    /// if the failure reached the limit. The leader's count decides, if the leader answers.
     async fn count_failed_login(
         &self,
         caller: &Caller,
         username: &str,
-        (origin, digest): (AttemptOrigin, WrongPasswordDigest),
+        origin: AttemptOrigin,
+        digest: WrongPasswordDigest,
         limits: WrongPasswordLimits,
         leader: Option<&RaftNode>,
     ) -> bool {
@@ -313,34 +323,28 @@ impl PasswordGuessThrottle {
         {
             counters.reset_if_unlocked(origin, account.version);
         }
-        let must_lock = match guess.outcome {
+        let mut decision = ThrottleDecision::default();
+        match guess.outcome {
             AttemptOutcome::Unchecked => {
-                let delay = counters.check_delay(origin, limits, now);
-                let wait = delay.err().unwrap_or_default();
-                return ThrottleDecision {
-                    wait,
-                    must_lock: false,
-                };
+                if let Err(wait) = counters.check_delay(origin, limits, now) {
+                    decision.wait = wait;
+                }
             }
-            AttemptOutcome::Right => {
-                counters.record_success(origin, now);
-                false
-            }
+            AttemptOutcome::Right => counters.record_success(origin, now),
             AttemptOutcome::Wrong(digest) => {
-                counters
-                    .record_failure(origin, WrongPasswordDigest(digest), limits, now)
-                    .reached_limit
+                let digest = WrongPasswordDigest(digest);
+                let count = counters.record_failure(origin, digest, limits, now);
+                decision.must_lock = count.reached_limit;
+                // The follower proposes the lock, so its revision is not known here. The account's
+                // current version stands in for it, so that a later unlock resets the counter.
+                if count.reached_limit
+                    && let Some((account, _)) = account
+                {
+                    counters.record_lock(origin, account.version);
+                }
             }
-        };
-        if must_lock && let Some((account, _)) = account {
-            // The Raft leader does not propose to lock the account, because the follower that
-            // reported the attempt does so.
-            counters.record_lock(origin, account.version);
         }
-        ThrottleDecision {
-            wait: Duration::ZERO,
-            must_lock,
-        }
+        decision
     }
 
     /// Records the revision at which the account was locked on all servers.
@@ -366,10 +370,12 @@ impl PasswordGuessThrottle {
         target: LoginTarget,
         limits: WrongPasswordLimits,
     ) -> bool {
-        let origin = self.origin(caller, target);
-        self.counters
-            .lock()
-            .has_failures(origin, limits, Instant::now())
+        self.has_failures_at(self.origin(caller, target), limits)
+    }
+
+    fn has_failures_at(&self, origin: AttemptOrigin, limits: WrongPasswordLimits) -> bool {
+        let counters = self.counters.lock();
+        counters.has_failures(origin, limits, Instant::now())
     }
 
     /// Refuses a client that must wait after wrong secrets for this target, or from its address.
@@ -390,6 +396,7 @@ impl PasswordGuessThrottle {
         }
     }
 
+    /// Like [`delay`](Self::delay), but a wait becomes an error and is counted in the metrics.
     fn priority_or_throttle(
         &self,
         origin: AttemptOrigin,

@@ -33,8 +33,8 @@ pub(crate) struct SourceCheck<'a> {
     account: &'a DirectoryObject,
     limits: WrongPasswordLimits,
     source: PasswordSource,
-    /// Whether a bind awaits its answer. If one still does when this value is dropped, it is
-    /// counted as a wrong password.
+    /// Whether a bind awaits its answer. It is set by the code that sends the bind, and cleared
+    /// when the answer arrives. If it is still set on drop, the bind counts as a wrong password.
     is_unanswered: AtomicBool,
 }
 
@@ -96,10 +96,10 @@ impl Drop for SourceCheck<'_> {
         let caller = self.caller.clone();
         let account = self.account.clone();
         runtime.spawn(async move {
-            if guard
+            let must_lock = guard
                 .count_unanswered(&caller, &account, limits, leader.as_ref())
-                .await
-            {
+                .await;
+            if must_lock {
                 lock_task.await;
             }
         });
@@ -150,16 +150,16 @@ impl<'a> Passwords<'a> {
         {
             leadership?;
         }
-        let locked = account.is_some_and(|account| account.is_locked(self.service.clock.now()));
-        // An account that has no password, or is disabled, expired or not valid yet, need not be
-        // locked.
-        let account = if attempt.verifier.is_some() {
+        let is_locked = account.is_some_and(|account| account.is_locked(self.service.clock.now()));
+        // An account without a `verifier` has no password, or is disabled, expired or not valid
+        // yet. It is neither checked at its LDAP source nor locked.
+        let usable_account = if attempt.verifier.is_some() {
             account
         } else {
             None
         };
         let mut source_check = None;
-        if let Some(account) = account
+        if let Some(account) = usable_account
             && let Some(source) = self.service.sources().password_source(account)?
         {
             source_check = Some(SourceCheck {
@@ -171,26 +171,22 @@ impl<'a> Passwords<'a> {
                 is_unanswered: AtomicBool::new(false),
             });
         }
-        let check = guard.check(attempt, locked, limits, leader, source_check.as_ref());
-        match check.await? {
-            PasswordCheckResult::Right => Ok(true),
-            PasswordCheckResult::Wrong {
-                reached_limit: false,
-            } => Ok(false),
-            PasswordCheckResult::Wrong {
-                reached_limit: true,
-            } => {
-                match account {
-                    Some(account) if locked => {
-                        let target = LoginTarget::of_account(account);
-                        guard.record_lock(caller, target, account.version);
-                    }
-                    Some(account) => drop(tokio::spawn(self.lock_task(caller, account, limits))),
-                    None => {}
-                }
-                Ok(false)
+        let result = guard
+            .check(attempt, is_locked, limits, leader, source_check.as_ref())
+            .await?;
+        let reached_limit = match result {
+            PasswordCheckResult::Right => return Ok(true),
+            PasswordCheckResult::Wrong { reached_limit } => reached_limit,
+        };
+        if reached_limit && let Some(account) = usable_account {
+            if is_locked {
+                // Tell the counter of the existing lock, so that an unlock resets it.
+                guard.record_lock(caller, LoginTarget::of_account(account), account.version);
+            } else {
+                tokio::spawn(self.lock_task(caller, account, limits));
             }
         }
+        Ok(false)
     }
 
     /// If another server is the Raft leader, returns the node through which wrong passwords are
@@ -248,40 +244,38 @@ impl<'a> Passwords<'a> {
         let target = LoginTarget::of_account(account);
         let username = account.username().to_owned();
         Box::pin(async move {
-            let why = match node.propose_anywhere(command).await {
-                Ok(reply) => match reply.outcome.result {
-                    Ok(_) => {
-                        guard.record_lock(&caller, target, reply.outcome.revision);
-                        if let (Some(audit), Some(mut line)) = (audit, line) {
-                            line.outcome = AuditedRequestOutcome::Done;
-                            line.display_name.clone_from(&username);
-                            line.revision = reply.outcome.revision.0;
-                            audit.add(line);
-                        }
-                        info!(
-                            event = "account_locked",
-                            login_name = username,
-                            "account {username:?} is locked for {:?} after too many wrong \
-                             passwords",
-                            limits.lock
-                        );
-                        return;
-                    }
-                    Err(rejection) => rejection.to_string(),
-                },
-                Err(unavailable) => unavailable.to_string(),
+            let outcome = match node.propose_anywhere(command).await {
+                Ok(reply) => reply.outcome,
+                Err(unavailable) => return log_not_locked(&username, &unavailable.to_string()),
             };
-            // The account could not be locked on all servers, but the counters of this server still
-            // delay further logins.
+            if let Err(rejection) = &outcome.result {
+                return log_not_locked(&username, &rejection.to_string());
+            }
+            guard.record_lock(&caller, target, outcome.revision);
+            if let (Some(audit), Some(mut line)) = (audit, line) {
+                line.outcome = AuditedRequestOutcome::Done;
+                line.display_name.clone_from(&username);
+                line.revision = outcome.revision.0;
+                audit.add(line);
+            }
             info!(
-                event = "account_not_locked",
+                event = "account_locked",
                 login_name = username,
-                why,
-                "cannot lock account {username:?} on all servers, so only this server delays its \
-                 logins: {why}"
+                "account {username:?} is locked for {:?} after too many wrong passwords",
+                limits.lock
             );
         })
     }
+}
+
+fn log_not_locked(username: &str, why: &str) {
+    info!(
+        event = "account_not_locked",
+        login_name = username,
+        why,
+        "cannot lock account {username:?} on all servers, so only this server delays its \
+         logins: {why}"
+    );
 }
 
 impl DirectoryService {
@@ -295,6 +289,7 @@ impl DirectoryService {
             .set_guess_counter(Box::new(move |guess: PasswordAttempt| {
                 let service = service.upgrade()?;
                 let view = service.node.read().ok()?;
+                // For an unknown username, the target is a digest that matches no account.
                 let account = view.object(&ObjectId::from_bytes(guess.target)).ok()?;
                 let now = service.clock.now();
                 let account = account

@@ -9,6 +9,9 @@
 //! passwords without passing the [`guard`](super::guard). An attacker could also cancel each guess
 //! that the cache does not answer at once, before the guard counts it. So the cache counts its own
 //! misses too.
+//!
+//! A *login* here is the credentials that a client sends. The `password` of a `Principal::Account`
+//! is the version of the password, not its text.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -141,24 +144,22 @@ impl<'a> Authenticator<'a> {
                     password_version,
                 } => self.authenticate_verified(*account, *password_version)?,
             };
-            // A repeat is a login that was accepted because of an earlier check, such as a cached
-            // one.
-            let is_repeat = authenticated.is_repeat;
             self.service
                 .factors()
                 .check_password_is_enough(caller, &authenticated.principal)?;
-            // Record the login. One in a browser is recorded when its session begins instead,
-            // because a second factor may still fail. A `Verified` login is always a repeat, but
-            // counts as activity: an LDAP connection may stay logged in for weeks.
-            let is_activity = !is_repeat || matches!(login, LoginCredentials::Verified { .. });
+            // A login in a browser is recorded when its session begins instead, because a second
+            // factor may still fail.
             let is_browser_login = caller.checks_second_factor;
             if let Principal::Account { id, .. } = authenticated.principal
-                && is_activity
                 && !is_browser_login
             {
-                self.service.accounts().record_login(caller, id).await?;
-                if !is_repeat {
+                if !authenticated.is_repeat {
+                    self.service.accounts().record_login(caller, id).await?;
                     self.service.logins().password_accepted(caller, id);
+                } else if matches!(login, LoginCredentials::Verified { .. }) {
+                    // No password was checked, but the account is in use: an LDAP connection may
+                    // stay logged in for weeks.
+                    self.service.accounts().record_login(caller, id).await?;
                 }
             }
             Ok(authenticated)
@@ -169,17 +170,20 @@ impl<'a> Authenticator<'a> {
     fn authenticate_verified(
         self,
         id: ObjectId,
-        password: Revision,
+        version: Revision,
     ) -> Result<Authenticated, ServiceError> {
         let account = self.service.node.read()?.object(&id)?;
         let is_valid = account.is_some_and(|account| {
-            account.password_version == Some(password)
+            account.password_version == Some(version)
                 && self.service.passwords().may_log_in(&account)
         });
         if !is_valid {
             return Err(AccessDenied::PasswordChanged.into());
         }
-        Ok(Authenticated::repeat(Principal::Account { id, password }))
+        Ok(Authenticated::repeat(Principal::Account {
+            id,
+            password: version,
+        }))
     }
 
     async fn authenticate_password(
@@ -191,6 +195,7 @@ impl<'a> Authenticator<'a> {
         let view = self.service.node.read()?;
         let selector = ObjectSelector::Username(username.clone());
         let found = find_by_username_or_alias(&view, username)?;
+        // `verifier` and `is_proven` are filled in below, if the account may log in by password.
         let attempt = LoginAttempt {
             caller,
             selector: &selector,
@@ -201,15 +206,15 @@ impl<'a> Authenticator<'a> {
         };
         let now = self.service.clock.now();
         let account = found.as_ref().filter(|account| account.may_log_in(now));
-        let with_password =
-            account.and_then(|account| Some((account.id, account.password_version?, account)));
+        let version = account.and_then(|account| account.password_version);
         // Without an account that may log in by password, the attempt is still hashed and counted,
         // so that the response does not reveal why it failed.
-        let Some((id, version, account)) = with_password else {
+        let (Some(account), Some(version)) = (account, version) else {
             drop(view);
             self.service.passwords().verify_password(attempt).await?;
             return Err(AccessDenied::WrongPassword.into());
         };
+        let id = account.id;
         let principal = Principal::Account {
             id,
             password: version,
@@ -226,18 +231,22 @@ impl<'a> Authenticator<'a> {
         };
         // If an LDAP source checks the password, it may have changed there. So a cached login is
         // then valid only on the same connection, and never for a browser login.
-        let has_source = PasswordSource::find(&view, account)?.is_some();
+        let has_ldap_source = PasswordSource::find(&view, account)?.is_some();
         let is_cached = || {
-            let is_usable = !has_source
-                || (!caller.checks_second_factor && cache.was_verified_on(connection, id, digest));
-            is_usable && cache.contains(id, digest, connection, Instant::now(), is_throttled)
+            if has_ldap_source
+                && (caller.checks_second_factor || !cache.was_verified_on(connection, id, digest))
+            {
+                return false;
+            }
+            cache.contains(id, digest, connection, Instant::now(), is_throttled)
         };
         if is_cached() {
             return Ok(Authenticated::repeat(principal));
         }
         let verifier = view.verifier(&id)?;
         drop(view);
-        // Simultaneous requests with the same login share one password check.
+        // Simultaneous requests with the same login share one password check: the first fills the
+        // cache, and the others look again once they have the lock.
         let check_lock = cache.check_locks.entry(digest);
         let _guard = check_lock.acquire().await;
         if is_cached() {
@@ -245,9 +254,9 @@ impl<'a> Authenticator<'a> {
         }
         let verified = self.service.passwords().verify_password(LoginAttempt {
             verifier: verifier.clone(),
-            // Count a password that is outdated at the source as a guess. Otherwise its repeated
-            // use would lock the user out there.
-            is_proven: !has_source && cache.was_verified_on(connection, id, digest),
+            // A password that was right on this connection is no guess, unless an LDAP source
+            // checks it: it may be outdated there, and repeating it would lock the user out.
+            is_proven: !has_ldap_source && cache.was_verified_on(connection, id, digest),
             ..attempt
         });
         if !verified.await? {
@@ -397,7 +406,7 @@ impl VerifiedLoginCache {
         true
     }
 
-    /// Whether this login was ever correct on this connection.
+    /// Whether this login was correct on this connection before. An expired entry counts too.
     fn was_verified_on(
         &self,
         connection: &ClientAddress,

@@ -43,7 +43,7 @@ impl Passwords<'_> {
     pub async fn check_password(
         self,
         caller: &Caller,
-        account: &ObjectSelector,
+        selector: &ObjectSelector,
         password: ClearTextPassword,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
@@ -51,17 +51,19 @@ impl Passwords<'_> {
         let view = self.service.node.read()?;
         let revision = view.revision()?;
         // A name that is no username may still be a login alias.
-        let found = match (view.find(account)?, account) {
+        let found = match (view.find(selector)?, selector) {
             (Err(missing), ObjectSelector::Username(name)) => {
                 find_by_username_or_alias(&view, name)?.ok_or(missing)
             }
             (found, _) => found,
         };
+        let may_reveal_missing = self.service.access.anonymous_can_read() || caller.admin.is_some();
         if let Err(missing) = &found
-            && (self.service.access.anonymous_can_read() || caller.admin.is_some())
+            && may_reveal_missing
         {
             return Err(ServiceError::rejected(missing.clone(), revision));
         }
+        // Without a stored hash, the check below takes the usual time and fails.
         let verifier = match &found {
             Ok(account) if self.may_log_in(account) => view.verifier(&account.id)?,
             Ok(_) | Err(_) => None,
@@ -70,7 +72,7 @@ impl Passwords<'_> {
         drop(view);
         let attempt = LoginAttempt {
             caller,
-            selector: account,
+            selector,
             account: found.as_ref().ok(),
             passwords: &[&password],
             verifier: verifier.clone(),
@@ -91,8 +93,9 @@ impl Passwords<'_> {
             .check_password_is_enough(caller, &principal)?;
         self.service.accounts().record_login(caller, id).await?;
         self.service.logins().password_accepted(caller, id);
-        let rehashed = self.rehash_if_outdated(caller, &account, password, verifier);
-        if let Some(rehashed) = rehashed.await {
+        // Storing a new hash changes the account, so the response then shows the changed one.
+        let rehash = self.rehash_if_outdated(caller, &account, password, verifier);
+        if let Some(rehashed) = rehash.await {
             return Ok(rehashed);
         }
         let value = self.service.with_references(visibility.show(account))?;
@@ -173,6 +176,7 @@ impl Passwords<'_> {
             return Ok(self.state.passwords.placeholder());
         }
         let priority = PasswordHashPriority::for_new_password(&caller.address);
+        // A new account has no id yet, so the usernames identify the account to the hash pool.
         let usernames = context.usernames.join(" ");
         let scope = caller.scope(usernames.as_bytes());
         Ok(self.state.passwords.hash(password, priority, scope).await?)

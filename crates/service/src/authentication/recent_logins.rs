@@ -1,8 +1,8 @@
 //! Recent logins of each account, and the numbers of logins in each hour.
 //!
-//! Each server keeps the logins that it has answered, in memory and in a file. In the replicated
-//! state, each wrong password would be a write that any stranger can cause. A reader gets the
-//! logins of all servers that answer.
+//! Each server keeps the logins that it has answered, in memory and in a file. They are not
+//! replicated, because then any stranger could cause a write with each wrong password. A reader
+//! gets the logins of all servers that answer.
 
 mod everybody;
 mod kinds;
@@ -13,7 +13,9 @@ mod table;
 use std::{cmp::Reverse, net::IpAddr};
 
 use parking_lot::MutexGuard;
-use quorid_directory::{Action, ObjectId, ObjectSelector, ObjectView as _, Principal, Role, Time};
+use quorid_directory::{
+    Action, DirectoryObject, ObjectId, ObjectSelector, ObjectView as _, Principal, Role, Time,
+};
 use quorid_state::ReadView;
 
 pub use self::everybody::AllLogins;
@@ -127,17 +129,7 @@ impl<'a> Logins<'a> {
         let now = service.clock.now();
         let mut all = self.table().of_account(&reader.account, now);
         all.extend(others.iter().flat_map(peers::attempts));
-        all.sort_by_key(|entry| Reverse(entry.last));
-        // Hide the addresses before merging, so that entries which differ only in them become one.
-        let mut merged = Vec::new();
-        for mut attempts in all {
-            if !reader.sees_addresses {
-                attempts.attempt.address = None;
-            }
-            if !attempts.merge_into(&mut merged) {
-                merged.push(attempts);
-            }
-        }
+        let merged = merge_for(&reader, all);
         let view = service.node.read()?;
         let mut entries = Vec::new();
         // Successes and failures have separate limits, so that neither can push the other out.
@@ -166,7 +158,7 @@ impl<'a> Logins<'a> {
     pub async fn hourly(
         self,
         caller: &Caller,
-        hours: u64,
+        hour_count: u64,
     ) -> Result<AtRevision<HourlyLogins>, ServiceError> {
         let service = self.service;
         service.refresh_permissions(caller).await?;
@@ -175,7 +167,7 @@ impl<'a> Logins<'a> {
         let mut all = self.table().hours();
         all.extend(others.iter().flat_map(peers::hours));
         let current_hour = service.clock.now().0 / HOUR_MS;
-        let hours = (0..hours.min(HOURS)).rev().map(|ago| {
+        let hours = (0..hour_count.min(HOURS)).rev().map(|ago| {
             let start = Time(current_hour.saturating_sub(ago) * HOUR_MS);
             let per_server = all.iter().filter(|hour| hour.start == start);
             LoginCounts {
@@ -199,28 +191,15 @@ impl<'a> Logins<'a> {
     ) -> Result<LoginReader, ServiceError> {
         let service = self.service;
         let found = service.node.read()?.find(selector)?;
-        let permissions = service.permissions();
-        // Either of two permissions is enough. First try the permission to revoke the account's
-        // tokens, which its owner has; a denial of it is not audited. Failing that, require the
-        // permission to read the account's history.
-        let mut principal = None;
-        if caller.has_login() {
-            let logged_in = service.authenticator().authenticate(caller).await?;
-            let view = service.node.read()?;
-            // A client that has logged in may read the directory, so it may learn that the account
-            // does not exist.
-            let is_allowed = found.as_ref().map_or(true, |account| {
-                let action = Action::RevokeTokens(account);
-                let permission = permissions.check_permission(caller, &view, &logged_in, action);
-                permission.is_ok()
-            });
-            principal = is_allowed.then_some(logged_in);
-        }
-        let principal = match principal {
+        let account = found.as_ref().ok();
+        // Either of two permissions is enough: to revoke the account's tokens, which its owner has,
+        // or to read its history. Only a denial of the second is audited.
+        let principal = match self.authorize_revoker(caller, account).await? {
             Some(principal) => principal,
             None => {
-                let action = Action::ReadHistory(found.as_ref().ok().map(|account| account.id));
-                permissions
+                let action = Action::ReadHistory(account.map(|account| account.id));
+                service
+                    .permissions()
                     .authorize(caller, action, "reading logins")
                     .await?
             }
@@ -235,8 +214,47 @@ impl<'a> Logins<'a> {
             login_name: account.username().to_owned(),
         })
     }
+
+    /// Returns the client's principal if it has a login and may revoke the tokens of `account`.
+    async fn authorize_revoker(
+        self,
+        caller: &Caller,
+        account: Option<&DirectoryObject>,
+    ) -> Result<Option<Principal>, ServiceError> {
+        if !caller.has_login() {
+            return Ok(None);
+        }
+        let principal = self.service.authenticator().authenticate(caller).await?;
+        let view = self.service.node.read()?;
+        // A client that has logged in may read the directory, so it may learn that the account does
+        // not exist.
+        let Some(account) = account else {
+            return Ok(Some(principal));
+        };
+        let permissions = self.service.permissions();
+        let action = Action::RevokeTokens(account);
+        let permission = permissions.check_permission(caller, &view, &principal, action);
+        Ok(permission.is_ok().then_some(principal))
+    }
 }
 
+/// Merges the identical logins that different servers report. The newest are first.
+fn merge_for(reader: &LoginReader, mut all: Vec<MergedAttempts>) -> Vec<MergedAttempts> {
+    all.sort_by_key(|attempts| Reverse(attempts.last));
+    let mut merged = Vec::new();
+    for mut attempts in all {
+        // Hide the addresses before merging, so that entries which differ only in them become one.
+        if !reader.sees_addresses {
+            attempts.attempt.address = None;
+        }
+        if !attempts.merge_into(&mut merged) {
+            merged.push(attempts);
+        }
+    }
+    merged
+}
+
+/// Converts attempts into an entry for readers, which shows an app by its name if it still exists.
 fn entry(view: &ReadView, attempts: MergedAttempts) -> Result<LoginEntry, ServiceError> {
     let attempt = attempts.attempt;
     let app = attempt.app.map(|id| {
@@ -258,6 +276,7 @@ fn entry(view: &ReadView, attempts: MergedAttempts) -> Result<LoginEntry, Servic
     })
 }
 
+/// Whether the client has an admin's certificate, or can use the admin role (`Role::Operator`).
 fn is_admin(caller: &Caller, view: &ReadView, principal: &Principal) -> Result<bool, ServiceError> {
     Ok(matches!(principal, Principal::Admin(_))
         || usable_roles(caller, view, principal)?.contains(&Role::Operator))

@@ -26,7 +26,7 @@ pub struct SessionUser {
     pub must_add_factor: bool,
     /// Account of the web console's user.
     pub account: DirectoryObject,
-    /// Roles that the user's account has through its groups.
+    /// Roles that the user's account has through its groups. Empty while `must_add_factor` is set.
     pub roles: BTreeSet<Role>,
 }
 
@@ -75,10 +75,12 @@ impl Sessions<'_> {
         session: PresentedToken,
     ) -> Result<Option<(Caller, SessionUser)>, ServiceError> {
         self.service.read_barrier(caller).await?;
-        let owner = self
+        // A very recent session may not have reached this server. `find_login` then looks again.
+        let found = self
             .service
-            .find_login(|| self.session_owner(&session), Option::is_some);
-        let Some((token, user)) = owner.await? else {
+            .find_login(|| self.verify_session(&session), Option::is_some)
+            .await?;
+        let Some((token, user)) = found else {
             return Ok(None);
         };
         // Every request for a web console page counts as a use of the session.
@@ -94,6 +96,8 @@ impl Sessions<'_> {
             }),
             principal: Some(principal),
             state_is_current: true,
+            // This matters only if the request also checks a password. Unless the session began
+            // with MFA, that password has the limits of one given without a second factor.
             checks_second_factor: token.login.is_multi_factor(),
             ..caller.clone()
         };
@@ -103,10 +107,11 @@ impl Sessions<'_> {
     /// Returns the user of a web console session by this server's own state, without counting a use
     /// of the session. This is for pages that update themselves.
     pub fn local_user(self, session: &PresentedToken) -> Result<Option<SessionUser>, ServiceError> {
-        Ok(self.session_owner(session)?.map(|(_, user)| user))
+        Ok(self.verify_session(session)?.map(|(_, user)| user))
     }
 
-    fn session_owner(
+    /// Returns the stored token and the user of a valid session, by this server's own state.
+    fn verify_session(
         self,
         session: &PresentedToken,
     ) -> Result<Option<(AccountToken, SessionUser)>, ServiceError> {
@@ -141,8 +146,8 @@ impl Sessions<'_> {
         Ok(stored.filter(|token| token.purpose == TokenPurpose::Session))
     }
 
-    /// Finds the session of a cookie like [`stored_session`](Self::stored_session). Finding one
-    /// does not authenticate the client.
+    /// Finds the session whose id and secret a cookie has, by this server's own state. The session
+    /// may have timed out, so finding one does not authenticate the client.
     pub fn cookie_session(
         self,
         cookie: &PresentedToken,
@@ -164,6 +169,7 @@ impl Sessions<'_> {
         let Some(session) = session.filter(|session| session.account == *account) else {
             return Ok(None);
         };
+        // A session is finished after its lifetime, or if it is from an earlier login epoch.
         let epoch = self.service.node.read()?.login_epoch()?;
         let is_continued = !session.is_finished(epoch, self.service.clock.now());
         Ok(is_continued.then_some(session.id))
@@ -199,7 +205,7 @@ impl Sessions<'_> {
         Ok(sessions)
     }
 
-    /// Finds all sessions of an account like [`stored_session`](Self::stored_session).
+    /// Finds all sessions of an account by this server's own state, including timed-out ones.
     pub(crate) fn stored_sessions(
         self,
         account: &ObjectId,

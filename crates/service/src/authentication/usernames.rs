@@ -25,6 +25,7 @@ impl Authenticator<'_> {
     ) -> Result<Option<Username>, ServiceError> {
         let name = Username::parse(typed).ok();
         let normalized = name.as_ref().map_or(typed, Username::as_str);
+        // A name without a domain can only be a username, so it needs no look-up.
         if !is_qualified(normalized) {
             return Ok(name);
         }
@@ -36,10 +37,13 @@ impl Authenticator<'_> {
         // The name is unknown. Count its failures under the folded name, unless that is not a valid
         // username or belongs to an account.
         let folded = fold(typed);
-        Ok(match Username::parse(&folded) {
-            Ok(name) if view.find(&ObjectSelector::Username(name.clone()))?.is_err() => Some(name),
-            Ok(_) | Err(_) => placeholder_name(&folded),
-        })
+        if let Ok(name) = Username::parse(&folded) {
+            let is_taken = view.find(&ObjectSelector::Username(name.clone()))?.is_ok();
+            if !is_taken {
+                return Ok(Some(name));
+            }
+        }
+        Ok(placeholder_name(&folded))
     }
 }
 
@@ -67,6 +71,7 @@ pub(crate) fn find_by_username_or_alias(
     let Some(owner) = alias_owner(view, name.as_str())? else {
         return Ok(None);
     };
+    // The full search tries email addresses first. Finding another account hides the alias.
     Ok(find_by_any_name(view, name.as_str())?.filter(|account| account.id == owner))
 }
 
@@ -75,6 +80,7 @@ fn is_qualified(name: &str) -> bool {
     name.contains(['@', '\\'])
 }
 
+/// Returns the account that has this login alias, as typed or else folded.
 fn alias_owner(view: &ReadView, typed: &str) -> Result<Option<ObjectId>, ServiceError> {
     if !is_qualified(typed) {
         return Ok(None);
@@ -98,13 +104,14 @@ impl LoginCredentials {
 
 /// The text under which wrong passwords for all spellings of an unknown address are counted.
 fn fold(typed: &str) -> String {
-    let name = Username::parse(typed).map(|name| name.folded().to_string());
-    let address = |_| {
-        AttributeSyntax::Mail
-            .parse(typed)
-            .map(|value| value.to_string())
+    let parsed = if let Ok(name) = Username::parse(typed) {
+        name.folded().to_string()
+    } else if let Ok(email) = AttributeSyntax::Mail.parse(typed) {
+        email.to_string()
+    } else {
+        typed.to_owned()
     };
-    AttributeSyntax::Mail.fold(name.or_else(address).as_deref().unwrap_or(typed))
+    AttributeSyntax::Mail.fold(&parsed)
 }
 
 /// Returns a name that no account can have, for an unknown address that is no valid username. Its
@@ -131,14 +138,14 @@ pub(crate) fn find_by_any_name(
     if matches!(&by_name, Some(account) if account.username() == normalized) {
         return Ok(by_name);
     }
-    let key = |text: &str| UniqueValueKey {
+    let email_key = |text: &str| UniqueValueKey {
         attribute: MAIL,
         key: AttributeSyntax::Mail.key(&AttributeValue::Text(text.to_owned())),
     };
     // 2. The exact email address. Unlike usernames, addresses are never reserved, so the owner in
     // the index has the address or is deleted.
     for text in [typed, normalized] {
-        if let Some(owner) = view.unique_value_owner(&key(text))? {
+        if let Some(owner) = view.unique_value_owner(&email_key(text))? {
             return Ok(view.object(&owner)?);
         }
     }
@@ -149,7 +156,8 @@ pub(crate) fn find_by_any_name(
     // 4. Another spelling of an email address. Spellings that share a failure counter while the
     // name is unknown must resolve to the same account when it is known. Otherwise throttling would
     // reveal that the account exists.
-    for key in [key(typed), key(&fold(typed))] {
+    for key in [email_key(typed), email_key(&fold(typed))] {
+        // `aliases` returns other stored spellings, not login aliases. They all have one owner.
         let spelling_owner = aliases(view, &key)?.pop().map(|(_, owner)| owner);
         if let Some(owner) = view.unique_value_owner(&key)?.or(spelling_owner) {
             return Ok(view.object(&owner)?);

@@ -15,8 +15,8 @@ use tracing::info;
 
 use crate::{Caller, DirectoryService, ServiceError};
 
-/// Time after which an invitation is closed if the inviting command has not renewed it. Until then,
-/// the invited machine can fetch a lost answer again.
+/// Time after which an invitation is forgotten if the inviting command has not renewed it. Until
+/// then, the invited machine can fetch a lost answer again, even if the command has ended.
 const INVITATION_TTL: Duration = Duration::from_secs(15);
 
 /// Identifier of an invitation. It is derived from the invitation's secret without revealing it.
@@ -66,8 +66,9 @@ pub(crate) struct OpenClusterInvitations(Mutex<BTreeMap<InvitationId, OpenCluste
 #[derive(Debug)]
 struct OpenClusterInvitation {
     expires: Instant,
+    /// Whether the inviting command is still running.
     is_open: bool,
-    /// The last request of the invited machine.
+    /// The last request of the invited machine. It stays here after it has been answered.
     waiting: Option<PendingInviteeRequest>,
     /// The last request that the inviting command has answered, with its answer.
     answered: Option<Exchange>,
@@ -100,7 +101,9 @@ impl OpenClusterInvitations {
         invitation.expires = now + INVITATION_TTL;
         invitation.is_open = !message.last;
         let is_answered = message.answer.is_some() && message.answer != invitation.answered;
-        invitation.answered = message.answer.or(invitation.answered.take());
+        if is_answered {
+            invitation.answered = message.answer;
+        }
         InvitationStatus {
             is_new,
             is_answered,
@@ -120,9 +123,10 @@ impl OpenClusterInvitations {
         let Some(invitation) = invitation.filter(|found| found.expires > Instant::now()) else {
             return InvitationStatusForInvitee::default();
         };
-        let answered = invitation.answered.as_ref();
-        let answer = answered.filter(|exchange| exchange.request == waiting.request);
-        let answer = answer.map(|exchange| exchange.answer.clone());
+        let answer = match &invitation.answered {
+            Some(exchange) if exchange.request == waiting.request => Some(exchange.answer.clone()),
+            Some(_) | None => None,
+        };
         invitation.waiting = Some(waiting);
         InvitationStatusForInvitee {
             is_open: invitation.is_open,
@@ -147,7 +151,8 @@ impl DirectoryService {
 
 impl Invitations<'_> {
     /// Opens or renews an invitation of a server or admin, and stores the answer to the invited
-    /// machine. Returns the last request of the invited machine.
+    /// machine. Returns the last request of the invited machine. `invited` names the invitee in the
+    /// logs.
     pub async fn renew(
         self,
         caller: &Caller,

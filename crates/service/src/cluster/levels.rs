@@ -1,5 +1,9 @@
 //! Raises the feature level: at an admin's request, immediately if the data is older than this
 //! version serves, and automatically after an upgrade.
+//!
+//! The *feature level* is replicated, and determines which commands the directory allows. This
+//! version serves clients at levels from `oldest_served` to `supported_level`. *Migrating* is
+//! raising older data to `oldest_served`.
 
 use std::{sync::Arc, time::Duration};
 
@@ -61,13 +65,14 @@ impl Cluster<'_> {
             .permissions()
             .authorize_cluster_change(caller)
             .await?;
-        let command = |to| {
-            let operation = Operation::RaiseLevel { to };
+        let raise_command = |level| {
+            let operation = Operation::RaiseLevel { to: level };
             service.command(&caller.address, principal.clone(), None, operation)
         };
         let raise = async {
+            // The new level's defaults may disallow OAuth flows that apps use, so save them first.
             self.keep_used_flows(caller, &principal, to).await?;
-            let (value, outcome) = service.node.raise_level(to, command).await?;
+            let (value, outcome) = service.node.raise_level(to, raise_command).await?;
             let revision = outcome.revision;
             match outcome.result {
                 Ok(_) => Ok(AtRevision { value, revision }),
@@ -86,6 +91,7 @@ impl Cluster<'_> {
         let oldest_served = node.oldest_served();
         let mut is_logged = false;
         loop {
+            // `None`, which compares below every level, until this server has applied an entry.
             let level = node.applied_level()?;
             if level >= Some(oldest_served) {
                 return Ok(());
@@ -103,7 +109,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Raises the level if that is due, and returns the resulting level.
+    /// Raises the level if that is due, and returns the resulting level. A migration is always due.
+    /// The next level is due once every member supports it and none holds it back.
     async fn raise_if_due(self) -> Result<FeatureLevel, ServiceError> {
         let node = &self.service.node;
         // An entry that is not applied yet may already raise the level.

@@ -50,8 +50,8 @@ pub(crate) struct RefusalAuditRateLimiter {
 }
 
 impl RefusalAuditRateLimiter {
-    /// Returns the number of earlier refused requests that are missing in the audit log. Returns
-    /// none if the current request must not be logged either.
+    /// Counts a refused request in this second of Unix time. Returns `None` if it must be omitted,
+    /// and otherwise the number of requests that were omitted since the last logged one.
     fn next(&mut self, second: u64) -> Option<u64> {
         if self.second != second {
             self.second = second;
@@ -133,25 +133,27 @@ impl Audit<'_> {
         };
         let mut in_flight = InFlightRequestAuditLine { audit, line };
         let result = work.await;
-        if let Some(mut line) = in_flight.line.take() {
-            match &result {
-                Ok(value) => {
-                    line.outcome = AuditedRequestOutcome::Done;
-                    describe(value, &mut line);
-                }
-                // The request gets no audit line here, because only another server can execute it.
-                // The client repeats the request at that server, which logs it.
-                Err(error) if is_not_leader(error) => return result,
-                Err(error) => {
-                    line.outcome = outcome(error);
-                    line.set_reason(&error.to_string());
-                    if let ServiceError::Rejected { revision, .. } = error {
-                        line.revision = revision.0;
-                    }
+        // The request was not cancelled, so take the line back and write it with its outcome.
+        let Some(mut line) = in_flight.line.take() else {
+            return result;
+        };
+        match &result {
+            Ok(value) => {
+                line.outcome = AuditedRequestOutcome::Done;
+                describe(value, &mut line);
+            }
+            // The request gets no audit line here, because only another server can execute it. The
+            // client repeats the request at that server, which logs it.
+            Err(error) if is_not_leader(error) => return result,
+            Err(error) => {
+                line.outcome = outcome(error);
+                line.set_reason(&error.to_string());
+                if let ServiceError::Rejected { revision, .. } = error {
+                    line.revision = revision.0;
                 }
             }
-            audit.add(line);
         }
+        audit.add(line);
         result
     }
 
@@ -177,6 +179,7 @@ impl Audit<'_> {
         {
             let mut line = make_line();
             line.outcome = AuditedRequestOutcome::Refused;
+            // `make_line` may have put the attempted action into `reason`, as `refused` does.
             let reason = match line.reason.as_str() {
                 "" => error.to_string(),
                 what => format!("{what}: {error}"),
@@ -198,31 +201,28 @@ impl Audit<'_> {
             let known = claimed.filter(|name| self.is_known(name));
             known.map(ToString::to_string).unwrap_or_default()
         };
-        match (&caller.admin, &caller.login) {
-            (Some(name), _) => line.actor = ChangeAuthor::Admin(name.clone()).to_string(),
-            (None, None) => line.actor = ChangeAuthor::Unauthenticated.to_string(),
-            (
-                None,
-                Some(LoginCredentials::Verified {
-                    account,
-                    password_version,
-                }),
-            ) => {
+        if let Some(name) = &caller.admin {
+            line.actor = ChangeAuthor::Admin(name.clone()).to_string();
+            return line;
+        }
+        match &caller.login {
+            None => line.actor = ChangeAuthor::Unauthenticated.to_string(),
+            Some(LoginCredentials::Verified {
+                account,
+                password_version,
+            }) => {
                 let principal = Principal::Account {
                     id: *account,
                     password: *password_version,
                 };
-                return with_actor(line, self.actor_line(&principal));
+                line = with_actor(line, self.actor_line(&principal));
             }
-            (None, Some(LoginCredentials::Password { login_name, .. })) => {
+            Some(LoginCredentials::Password { login_name, .. }) => {
                 line.actor_login_name = loggable_name(Some(login_name));
             }
-            (
-                None,
-                Some(LoginCredentials::Token {
-                    login_name, token, ..
-                }),
-            ) => {
+            Some(LoginCredentials::Token {
+                login_name, token, ..
+            }) => {
                 line.actor_login_name = loggable_name(login_name.as_ref());
                 line.token = token.id.to_string();
             }
@@ -235,6 +235,7 @@ impl Audit<'_> {
     fn is_known(self, name: &Username) -> bool {
         let selector = ObjectSelector::Username(name.clone());
         let view = self.service.node.read();
+        // The outer result is that of reading, and the inner one whether the account exists.
         view.is_ok_and(|view| matches!(selector.find_in(&view, |id| view.object(id)), Ok(Ok(_))))
     }
 
@@ -248,7 +249,8 @@ impl Audit<'_> {
     }
 
     /// Creates the audit line for a change of the cluster, or for an operation on the whole state
-    /// of a server. Returns none if the audit log is disabled.
+    /// of a server. `server` is empty if the action concerns no particular server. Returns none if
+    /// the audit log is disabled.
     pub(crate) fn cluster_line(
         self,
         caller: &Caller,
@@ -294,6 +296,7 @@ impl Audit<'_> {
             actor: command.principal.actor(),
             client: command.client.clone(),
         };
+        // The command's `author` replaces the `actor` of `actor_line`; the username and token stay.
         Some(AuditLine {
             actor: stamp.author(),
             address: stamp.address().map(ToString::to_string).unwrap_or_default(),
@@ -351,7 +354,8 @@ pub(crate) fn describe_accepted(accepted: &AcceptedCommand, line: &mut AuditLine
     }
 }
 
-/// Creates the audit line for an action that the client may not execute.
+/// Creates the audit line for an action that the client may not execute. `what` describes the
+/// attempt in words; [`Audit::record_refusal`] appends the error to it.
 pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
     let (action, mut line) = match action {
         Action::Create(kind, edits) => ("create", created(kind, edits)),
@@ -381,7 +385,8 @@ pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
     line
 }
 
-/// Creates the audit line for a refused request to change or delete an account.
+/// Creates the audit line for a refused request to change or delete an account, without the
+/// client's identity. A request without `edits` is a deletion.
 pub(crate) fn claim_line(change: &AccountChange<'_>) -> AuditLine {
     AuditLine {
         action: match change.edits {
@@ -478,7 +483,7 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
         Operation::AskTargets(question) => ("ask_receivers", account_id_line(question.account)),
         Operation::MarkDone(mark) => {
             let mut line = account_id_line(mark.account);
-            let app = truncate_names([&ObjectSelector::AccountId(mark.app)].into_iter());
+            let app = vec![ObjectSelector::AccountId(mark.app).to_string()];
             if mark.is_done {
                 line.added = app;
             } else {

@@ -23,7 +23,8 @@ pub struct AllLogins {
 
 impl Logins<'_> {
     /// Returns about `limit` entries whose last login was before a time, for those who may read the
-    /// history.
+    /// history. A page is longer if more entries share the time of its last one, and shorter if
+    /// accounts have been purged.
     pub async fn all(
         self,
         caller: &Caller,
@@ -48,6 +49,7 @@ impl Logins<'_> {
         let mut logins = self.table().all(service.clock.now());
         logins.extend(others.iter().flat_map(peers::of_accounts));
         let found = newest(logins, range);
+        // After a full page there may be another, which begins before this one's oldest entry.
         let next = match found.last() {
             Some((_, oldest)) if found.len() >= limit => Some(oldest.last),
             _ => None,
@@ -80,6 +82,7 @@ impl Logins<'_> {
         drop(table);
         let view = self.service.node.read()?;
         let mut kept = Vec::new();
+        // Adjacent entries of one account share a look-up.
         for logins in all.chunk_by(|(one, _), (other, _)| one == other) {
             let (account, _) = &logins[0];
             if username(&view, account)?.is_some() {
@@ -109,7 +112,8 @@ pub(super) fn newest(
     let last_index = range.limit.saturating_sub(1) as usize;
     // Find the oldest entry that fits the limit, and keep all that are at least as new.
     if last_index < logins.len() {
-        let (_, &mut (_, oldest), _) = logins.select_nth_unstable_by_key(last_index, order);
+        logins.select_nth_unstable_by_key(last_index, order);
+        let (_, oldest) = logins[last_index];
         logins.retain(|(_, login)| login.last >= oldest.last);
     }
     logins.sort_by_key(order);

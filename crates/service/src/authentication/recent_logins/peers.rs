@@ -1,4 +1,8 @@
-//! Exchange of recent logins between servers.
+//! Exchange of recent logins between servers. A server also saves its own logins in this format.
+//!
+//! Every response has the hourly counts. The request selects the logins: with `range`, a page of
+//! those of all accounts; otherwise those of `account`, if any. In the messages, an empty id,
+//! address or failure means none.
 
 use std::sync::Arc;
 
@@ -66,6 +70,7 @@ impl Logins<'_> {
     }
 }
 
+/// Encodes logins, and the hours that had any.
 pub(super) fn response(
     logins: &[(ObjectId, MergedAttempts)],
     hours: &[LoginCounts],
@@ -79,13 +84,14 @@ pub(super) fn response(
         failed: hour.failed,
     });
     RecentLoginsResponse {
-        logins: logins.iter().map(message).collect(),
+        logins: logins.iter().map(encode_login).collect(),
         hours: hours.collect(),
+        // Without this, version 0.5 discards the response to a request with `range`.
         knows_ranges: true,
     }
 }
 
-fn message((account, attempts): &(ObjectId, MergedAttempts)) -> PeerLogin {
+fn encode_login((account, attempts): &(ObjectId, MergedAttempts)) -> PeerLogin {
     let attempt = attempts.attempt;
     PeerLogin {
         account: account.as_bytes().to_vec(),
@@ -106,7 +112,7 @@ fn message((account, attempts): &(ObjectId, MergedAttempts)) -> PeerLogin {
 
 /// The logins in another server's answer, without those of a kind that only a newer version knows.
 pub(super) fn attempts(answer: &RecentLoginsResponse) -> impl Iterator<Item = MergedAttempts> {
-    answer.logins.iter().filter_map(parse)
+    answer.logins.iter().filter_map(decode_login)
 }
 
 /// Like [`attempts`], each with its account.
@@ -116,14 +122,15 @@ pub(super) fn of_accounts(
     answer
         .logins
         .iter()
-        .filter_map(|login| object_id(&login.account).zip(parse(login)))
+        .filter_map(|login| object_id(&login.account).zip(decode_login(login)))
 }
 
 fn object_id(bytes: &[u8]) -> Option<ObjectId> {
     bytes.try_into().ok().map(ObjectId::from_bytes)
 }
 
-fn parse(login: &PeerLogin) -> Option<MergedAttempts> {
+/// Returns `None` if this version does not know the method, the interface or the failure.
+fn decode_login(login: &PeerLogin) -> Option<MergedAttempts> {
     let attempt = Attempt {
         address: login.address.parse().ok(),
         way: LoginWay::parse(&login.way)?,

@@ -13,7 +13,7 @@ use super::{Interface, LoginCounts, LoginFailure, LoginWay, RecentLogins};
 pub(super) const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Number of hours whose logins are counted.
 pub(super) const HOURS: u64 = 7 * 24;
-/// Number of entries that a full table keeps. The room up to the maximum makes evictions rare.
+/// Number of entries that remain after an eviction: 90% of the maximum, so that evictions are rare.
 const AFTER_EVICTION: usize = RecentLogins::OF_SERVER_MAX / 10 * 9;
 
 /// A login attempt without its account and time.
@@ -60,7 +60,7 @@ impl MergedAttempts {
 pub(crate) struct LoginTable {
     successes: Entries,
     failures: Entries,
-    /// The last hours in which the server ran, the oldest first.
+    /// Login counts for the last [`HOURS`] hours in which the server ran, the oldest first.
     hours: VecDeque<LoginCounts>,
 }
 
@@ -147,8 +147,8 @@ impl LoginTable {
                 Err(at) => self.hours.insert(at, saved),
             }
         }
-        self.hours
-            .drain(..self.hours.len().saturating_sub(HOURS as usize));
+        let excess = self.hours.len().saturating_sub(HOURS as usize);
+        self.hours.drain(..excess);
     }
 
     pub(super) fn hours(&self) -> Vec<LoginCounts> {
@@ -156,10 +156,12 @@ impl LoginTable {
     }
 }
 
+/// The entries of all accounts for one outcome: success or failure.
 #[derive(Debug, Default)]
 struct Entries {
     /// Entries of each account, the newest first.
     by_account: HashMap<ObjectId, Vec<MergedAttempts>>,
+    /// Total number of entries in all lists.
     len: usize,
 }
 
@@ -171,12 +173,15 @@ impl Entries {
             return;
         }
         if entries.len() == RecentLogins::OF_ACCOUNT_MAX {
+            // The new entry replaces the account's oldest, so the total stays the same.
             entries.pop();
         } else {
+            // Grow by one entry instead of doubling, to save memory.
             entries.reserve_exact(1);
             self.len += 1;
         }
-        entries.insert(entries.partition_point(|entry| entry.last > new.last), new);
+        let position = entries.partition_point(|entry| entry.last > new.last);
+        entries.insert(position, new);
         if self.len > RecentLogins::OF_SERVER_MAX {
             self.evict();
         }
@@ -186,7 +191,7 @@ impl Entries {
     /// second one.
     fn evict(&mut self) {
         // `rank` is an entry's position in its account's list, 0 for the newest. The entries with
-        // the lowest keys stay.
+        // the lowest keys stay: by rank, then the newest. The account only breaks ties.
         let key = |account: &ObjectId, rank: usize, entry: &MergedAttempts| {
             (rank, Reverse(entry.last), *account)
         };
