@@ -144,10 +144,12 @@ impl Groups<'_> {
         let found = visibility.find(&view, target)?;
         let actions = match &found {
             Ok(group) => group_actions(group, operation),
+            // The group is missing or hidden from the client.
             Err(_) => vec![Action::Create(ObjectKind::Group, &[])],
         };
         for action in actions {
-            // For a group owner, the state machine checks what the owner may change.
+            // An owner may change members without a role, so the check below would deny it. The
+            // state machine checks which changes the owner may make.
             if let Action::ChangeMembers(group) = action
                 && authority(&view, self.service.clock.now(), &principal, group)?
                     == Ok(Authority::Owner)
@@ -194,9 +196,11 @@ impl Groups<'_> {
         let (groups, more) = view.groups(after.as_ref(), limit, PAGE_BYTES_MAX, |id| {
             visibility.shows_object(ObjectKind::Group, id)
         })?;
-        let groups = groups.into_iter();
-        let groups = groups.map(|group| visibility.show(group).with_references(&view));
-        let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
+        let groups: Vec<_> = groups
+            .into_iter()
+            .map(|group| visibility.show(group).with_references(&view))
+            .collect::<Result<_, _>>()?;
+        // The cursor of the next page is the key of the last group in the index of names.
         let page = ListPage::new(groups, more, |last| {
             let name = AttributeValue::Text(last.object.group_name().to_owned());
             UniqueValueKey {
@@ -265,10 +269,12 @@ fn group_actions<'a>(group: &'a DirectoryObject, operation: &'a Operation) -> Ve
         return vec![Action::Delete(group)];
     }
     let Operation::Change { edits, members, .. } = operation else {
+        // The other operations change only members: those with an expiry, or those of a source.
         return vec![Action::ChangeMembers(group)];
     };
     let mut actions = Vec::new();
-    if operation.as_members_only().is_none() {
+    let changes_only_members = operation.as_members_only().is_some();
+    if !changes_only_members {
         actions.push(Action::Change(group, edits, PasswordAction::Keep));
     }
     if members.is_some() {

@@ -1,5 +1,8 @@
 //! The leader's task that processes deadlines: it expires memberships and sessions, and records
 //! when accounts become valid or expire.
+//!
+//! The command `PassDeadline` names no deadline: it processes the earliest one that is due when it
+//! is applied. So this module only decides how many commands to propose, and when.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -32,7 +35,8 @@ impl DirectoryService {
         }
     }
 
-    /// Processes the deadlines that are due, and returns the time until the next check.
+    /// Processes the deadlines that are due, and returns the time until the next check. That is
+    /// zero if any was due, because more may follow.
     async fn pass_due_deadlines(&self) -> Result<Duration, ServiceError> {
         if self.node.check_leader().is_err() {
             return Ok(POLL_INTERVAL);
@@ -43,7 +47,8 @@ impl DirectoryService {
             Duration::from_millis(deadline.time.0.saturating_sub(now.0))
         });
         let due = deadlines.iter().filter(|deadline| deadline.time <= now);
-        // Propose at most one task for each group in a batch.
+        // One command ends the due memberships of a group together, so keep only the first such
+        // task of each group. Other tasks have no `group`.
         let mut groups = BTreeSet::new();
         let tasks = due
             .map(|deadline| deadline.task)
@@ -53,6 +58,8 @@ impl DirectoryService {
         Ok(wait.min(POLL_INTERVAL))
     }
 
+    /// Proposes one command. `task` is what the command is expected to do, and only decides whether
+    /// it is written to the audit log.
     async fn pass_deadline(&self, task: DueTask) -> Result<(), ServiceError> {
         // Only tasks that change an object get an audit line.
         if matches!(

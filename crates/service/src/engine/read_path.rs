@@ -7,6 +7,9 @@
 //! before the request. A follower that holds a *read lease* from the leader can pass a
 //! [`Freshness::Leased`] barrier without sending a message. A change is *settled* once every server
 //! with a lease has it.
+//!
+//! [`ReadConsistency`] is what the client asks for, and decides whether a read passes a barrier.
+//! [`Freshness`] says which changes that barrier waits for.
 
 use quorid_directory::{
     Action, DirectorySetting, ObjectView as _, PlantedBug, Principal, Revision, is_planted,
@@ -57,8 +60,9 @@ impl DirectoryService {
             Some(principal) => self.permissions().visibility(caller, &view, &principal)?,
             None => Visibility::without_roles(view.schema(), caller.admin.is_some()),
         };
-        // The client may see that its intended change is already made, and take that as an
-        // acknowledgement. So wait until the change is visible at all servers.
+        // A client may see that a change it wants is already made, and then not send it. This read
+        // would then be the only acknowledgement that it gets. The view can have changes that came
+        // after the barrier, so wait until those are settled too.
         if consistency == ReadConsistency::Linearizable && caller.freshness == Freshness::Settled {
             self.await_settled().await;
         }
@@ -132,16 +136,19 @@ impl DirectoryService {
         }
     }
 
-    /// Like [`read_barrier`](Self::read_barrier), with another policy and freshness than the
-    /// client's.
+    /// Like [`read_barrier`](Self::read_barrier), but overrides the caller's `if_not_leader` and
+    /// `freshness`. Does not wait for a caller that
+    /// [`after_read_barrier`](Self::after_read_barrier) returned.
     pub(crate) async fn barrier(
         &self,
         caller: &Caller,
-        policy: IfNotLeader,
+        if_not_leader: IfNotLeader,
         freshness: Freshness,
     ) -> Result<(), ServiceError> {
         if !caller.state_is_current {
-            self.node.read_barrier_anywhere(policy, freshness).await?;
+            self.node
+                .read_barrier_anywhere(if_not_leader, freshness)
+                .await?;
         }
         let certificate = caller.certificate.as_ref();
         if certificate.is_some_and(|certificate| self.node.has_revoked(certificate)) {
@@ -161,13 +168,16 @@ impl DirectoryService {
     }
 
     /// Looks up a session or a grant. A read lease does not cover new ones, so a local miss is not
-    /// final: the server then passes a read barrier and looks again.
+    /// final: the server then passes a read barrier and looks again. `is_found` tells a hit from a
+    /// miss in the result of `find`.
     pub(crate) async fn find_login<T>(
         &self,
         find: impl Fn() -> Result<T, ServiceError>,
         is_found: fn(&T) -> bool,
     ) -> Result<T, ServiceError> {
         let result = find()?;
+        // A miss is final if no running request can have relied on a lease. Only the simulation
+        // plants the bug of treating every miss as final.
         if is_found(&result)
             || !self.node.may_lack_logins()
             || is_planted(PlantedBug::RefusalIsLocal)

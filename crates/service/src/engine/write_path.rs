@@ -1,5 +1,15 @@
 //! The write path: builds a command, proposes it to the Raft cluster, and writes it to the audit
 //! log.
+//!
+//! `execute` proposes the command of an authorized client. Its wrappers differ in what they add:
+//!
+//! | Function | Runs `check_before_proposal` | Returns |
+//! | --- | --- | --- |
+//! | `propose` | no: its caller does | the changed object |
+//! | `propose_any`, `submit` | yes | the accepted command |
+//! | `propose_as_admin` | yes, after authorizing | the accepted command and the admin |
+//!
+//! `propose_own` and `propose_audited` are for the commands of the server itself.
 
 use quorid_directory::{
     ChangeAuthor, ClientAddress, Command, CommandReply, DirectoryObject, Effect, HashChange,
@@ -31,12 +41,12 @@ impl DirectoryService {
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let executed = self.execute(caller, principal.clone(), request, operation);
         let accepted = executed.await?;
-        let object = match (accepted.effect, accepted.object) {
-            (_, Some(object)) => object,
+        let object = match (accepted.object, accepted.effect) {
+            (Some(object), _) => object,
             // For a retried request, the server reconstructs the changed object as it was after the
             // request's first execution.
-            (Effect::Object(change), None) => self.node.read()?.object_after_change(&change)?,
-            (Effect::Directory, None) => {
+            (None, Effect::Object(change)) => self.node.read()?.object_after_change(&change)?,
+            (None, Effect::Directory) => {
                 let why = "the outcome names no object";
                 return Err(Fault::new("changing an object", why).into());
             }
@@ -54,6 +64,7 @@ impl DirectoryService {
         principal: &Principal,
         object: DirectoryObject,
     ) -> Result<VisibleObject, ServiceError> {
+        // `Permissions::visibility` handles both cases, but the first needs no read transaction.
         let visibility = if self.permissions().sees_all(principal) {
             let has_certificate = matches!(principal, Principal::Admin(_));
             Visibility::without_roles(&self.objects().schema(), has_certificate)
@@ -158,7 +169,7 @@ impl DirectoryService {
     }
 
     /// Applies admission control to the object changes that API clients send in bulk. Logins and
-    /// browser requests do not wait.
+    /// browser requests do not wait, and get no permit.
     async fn admit(
         &self,
         caller: &Caller,
@@ -168,6 +179,7 @@ impl DirectoryService {
             operation,
             Operation::Create { .. } | Operation::Change { .. } | Operation::Delete { .. }
         );
+        // A rehash is a change of an object in form, but is part of a login.
         let is_rehash = matches!(
             operation,
             Operation::Change {
@@ -179,8 +191,8 @@ impl DirectoryService {
             return Ok(None);
         }
         // While the followers lag, bulk writes are slowed down, so that one of them stays able to
-        // take over. Changes that may revoke access are not deferrable. Sleep before taking the
-        // permit, so that they do not queue behind a sleeping request.
+        // take over. A change that may revoke access is never delayed. Sleep before taking the
+        // permit, so that such a change does not queue behind a sleeping request.
         let delay = self.node.write_delay();
         if !delay.is_zero() && operation.is_deferrable() {
             sleep(delay).await;
@@ -209,7 +221,7 @@ impl DirectoryService {
     }
 
     /// Proposes a command on behalf of this server, not of a client. Fails unless this server is
-    /// the Raft leader.
+    /// the Raft leader. A rejection of the command is ignored.
     pub(crate) async fn propose_own(&self, operation: Operation) -> Result<(), ServiceError> {
         self.node.propose(self.own_command(operation)).await?;
         Ok(())

@@ -92,7 +92,7 @@ pub struct Roster {
     pub review: Option<Review>,
     /// Whether the client may change the members. The owners of a privileged group may not.
     pub may_change: bool,
-    /// Members that are up for review, then the others, each by name.
+    /// Members that are due for review, then the others, each by name.
     pub members: Vec<RosterEntry>,
     /// The member after which the next page begins.
     pub next: Option<(ObjectKind, ObjectId)>,
@@ -111,7 +111,7 @@ pub struct RosterEntry {
     pub real_name: String,
     /// `None` if the membership is permanent.
     pub end: Option<Time>,
-    /// Whether the membership is up for review.
+    /// Whether the membership is due for review.
     pub is_due: bool,
 }
 
@@ -210,20 +210,22 @@ impl Delegation<'_> {
         let now = self.service.clock.now();
         let own_id = principal.account();
         let mut shown = Vec::new();
-        let mut groups = Vec::new();
+        let mut owned_groups = Vec::new();
         if let Some(own_id) = &own_id {
             for request in view.membership_requests(own_id)? {
                 let may_answer = false;
                 shown.extend(show(&view, request, may_answer)?);
             }
-            groups.extend(delegation::owned_groups(&view, own_id)?);
+            owned_groups.extend(delegation::owned_groups(&view, own_id)?);
         }
         let permissions = self.service.permissions();
-        let may_read_all =
+        let audit_log_access =
             permissions.check_permission(caller, &view, &principal, Action::ReadHistory(None));
-        if may_read_all.is_ok() {
-            groups = delegation::requestable_groups(&view)?;
-        }
+        let groups = if audit_log_access.is_ok() {
+            delegation::requestable_groups(&view)?
+        } else {
+            owned_groups
+        };
         for id in groups {
             // `membership_requests` takes the id of a user, as above, or that of a group. The
             // client's own requests are in `shown` already.
@@ -316,6 +318,7 @@ impl Delegation<'_> {
             .permissions()
             .visibility(caller, &view, &principal)?;
         let group = find_existing(&view, &visibility, &ObjectSelector::GroupId(group))?;
+        // Only owners, and clients whose role lets them change the members, get the roster.
         let authority = delegation::authority(&view, now, &principal, &group)?;
         let authority = or_rejected(&view, authority)?;
         let review = Review::for_group(&group);
@@ -324,9 +327,10 @@ impl Delegation<'_> {
             kind,
             member,
         });
-        let step = view.members_step(&group.id, after.as_ref(), MEMBERS_MAX)?;
+        let page = view.members_step(&group.id, after.as_ref(), MEMBERS_MAX)?;
+        // A map, so that a member that is both on this page and due for review is listed once.
         let mut expiries = BTreeMap::new();
-        for GroupMembership { member, .. } in step.members {
+        for GroupMembership { member, .. } in page.members {
             expiries.insert(member, view.membership_end(&group.id, &member)?);
         }
         if after.is_none() {
@@ -348,6 +352,7 @@ impl Delegation<'_> {
                 is_due,
             }));
         }
+        // `false` sorts first, so the members that are due precede the others.
         members.sort_by_cached_key(|member| (!member.is_due, member.name.to_lowercase()));
         Ok(Roster {
             group: summary(&group),
@@ -355,12 +360,12 @@ impl Delegation<'_> {
             review,
             may_change: authority == Authority::Role || !is_privileged(&view, &group.id)?,
             members,
-            next: step.next.map(|last| (last.kind, last.member)),
+            next: page.next.map(|last| (last.kind, last.member)),
         })
     }
 }
 
-/// The members that are up for review, with their expiry times, the earliest first.
+/// The members that are due for review, with their expiry times, the earliest first.
 fn due_members(
     view: &ReadView,
     now: Time,

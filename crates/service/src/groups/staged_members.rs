@@ -45,25 +45,28 @@ impl Groups<'_> {
         request: Option<RequestId>,
         operation: &Operation,
     ) -> Result<bool, ServiceError> {
-        let [added, removed] = members_of(operation);
-        let is_long = added.len() + removed.len() > UNSTAGED_MEMBERS_MAX;
-        Ok(request.is_none()
-            && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_MEMBERSHIPS_MAX))
+        if request.is_some() {
+            return Ok(false);
+        }
+        let (added, removed) = added_and_removed(operation);
+        if added.len() + removed.len() > UNSTAGED_MEMBERS_MAX {
+            return Ok(true);
+        }
+        let existing_memberships = added.len() * self.groups_per_member(added)?;
+        Ok(existing_memberships > UNSTAGED_MEMBERSHIPS_MAX)
     }
 
-    /// Estimates in how many groups each of these new members is already. Returns 0 if there are
-    /// too few members to exceed the limit.
+    /// Estimates in how many groups each of these new members is already. Returns 0 without
+    /// reading if they are too few to exceed [`UNSTAGED_MEMBERSHIPS_MAX`], even if each is in as
+    /// many groups as it can be.
     fn groups_per_member(self, added: &[ObjectSelector]) -> Result<usize, ServiceError> {
         if added.len() * DirectoryLimit::GroupsOfOne.max() <= UNSTAGED_MEMBERSHIPS_MAX {
             return Ok(0);
         }
         let view = self.service.node.read()?;
         let mut groups = 0;
-        for selector in added
-            .iter()
-            .step_by(added.len() / SAMPLE_SIZE)
-            .take(SAMPLE_SIZE)
-        {
+        let evenly_spaced = added.iter().step_by(added.len() / SAMPLE_SIZE);
+        for selector in evenly_spaced.take(SAMPLE_SIZE) {
             // Only accounts are staged.
             if selector.kind().is_account()
                 && let Ok(member) = view.find(selector)?
@@ -90,24 +93,26 @@ impl Groups<'_> {
                 self.service.node.applied(),
             ));
         }
-        // A dry run finds the group, and rejects most invalid requests before anything is staged.
-        let dry_run = Caller {
+        // Try the operation without its members as a dry run, even for a real request. That gives
+        // the id of the group, and rejects most invalid requests before anything is staged.
+        let trial = Caller {
             dry_run: true,
             ..caller.clone()
         };
         let checked =
             self.service
-                .propose(&dry_run, principal.clone(), None, without_members.clone());
+                .propose(&trial, principal.clone(), None, without_members.clone());
         let step = StagedChangeStep {
             change: StagedChangeId(u64::from_be_bytes(self.service.random_bytes())),
             group: checked.await?.value.object.id,
             earlier_steps: 0,
         };
+        // The more groups the new members are in already, the fewer of them one step adds.
         let additions_per_step = STEP_MEMBERSHIPS / self.groups_per_member(&accounts.add)?.max(1);
-        let steps = steps_of(accounts, additions_per_step.clamp(1, STEP_MEMBERS));
+        let batches = batches_of(accounts, additions_per_step.clamp(1, STEP_MEMBERS));
         let commit = commit_of(step, without_members, subgroups);
         let committed = self
-            .stage_and_commit(caller, &principal, steps, commit)
+            .stage_and_commit(caller, &principal, batches, commit)
             .await;
         // A dry run has staged nothing. After `Unavailable`, the commit may or may not be applied,
         // so `finish_interrupted_changes` cleans up later.
@@ -129,14 +134,16 @@ impl Groups<'_> {
         }
     }
 
+    /// Stages each batch with a command of its own, then proposes `commit`. `commit.step` counts
+    /// the steps meanwhile, so that each command states how many have preceded it.
     async fn stage_and_commit(
         self,
         caller: &Caller,
         principal: &Principal,
-        steps: Vec<GroupMemberEdits>,
+        batches: Vec<GroupMemberEdits>,
         mut commit: StagedChangeCommit,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
-        for members in steps {
+        for members in batches {
             turn(&SEARCHES, caller.source()).await;
             let step = commit.step;
             let stage = Operation::StageMembers { step, members };
@@ -158,8 +165,8 @@ impl Groups<'_> {
             .await
     }
 
-    /// Proposes an operation that is refused while its group has members to settle. Settles them
-    /// first if there are any.
+    /// Proposes an operation. If it is rejected because an earlier staged change of its group is
+    /// not settled yet, settles that change and proposes the operation again.
     pub(crate) async fn propose_when_settled(
         self,
         caller: &Caller,
@@ -190,6 +197,7 @@ impl Groups<'_> {
     ) -> Result<(), ServiceError> {
         let node = &self.service.node;
         let is_this = |staged: &StagedChange| staged.id == change;
+        // Each command handles only some of the members. The last one removes the change.
         while node.read()?.staged_changes()?.iter().any(is_this) {
             let command = self.service.own_command(Operation::FinishStaged { change });
             self.service.propose_command(if_not_leader, command).await?;
@@ -204,7 +212,8 @@ impl Groups<'_> {
         for change in changes {
             let group = change.group;
             if matches!(change.phase, StagedChangePhase::Open { .. }) {
-                if self.service.clock.now().0.abs_diff(change.stamp.time.0) <= OPEN_IDLE_MAX_MS {
+                let idle_ms = self.service.clock.now().0.abs_diff(change.stamp.time.0);
+                if idle_ms <= OPEN_IDLE_MAX_MS {
                     continue;
                 }
                 info!(event = "staged_change_abandoned", %group, "discarding an interrupted \
@@ -217,18 +226,18 @@ impl Groups<'_> {
 }
 
 /// The members that an operation adds, and those that it removes.
-fn members_of(operation: &Operation) -> [&[ObjectSelector]; 2] {
+fn added_and_removed(operation: &Operation) -> (&[ObjectSelector], &[ObjectSelector]) {
     if let Operation::Create { members, .. } = operation {
-        return [members, &[]];
+        return (members, &[]);
     }
     if let Operation::Change {
         members: Some(members),
         ..
     } = operation
     {
-        return [&members.add, &members.remove];
+        return (&members.add, &members.remove);
     }
-    [&[], &[]]
+    (&[], &[])
 }
 
 /// Divides members into accounts and groups.
@@ -245,7 +254,7 @@ fn split_by_kind(members: GroupMemberEdits) -> (GroupMemberEdits, GroupMemberEdi
 
 /// Divides accounts into one list for each command. Removals are last, so that they override
 /// additions.
-fn steps_of(accounts: GroupMemberEdits, additions_max: usize) -> Vec<GroupMemberEdits> {
+fn batches_of(accounts: GroupMemberEdits, additions_max: usize) -> Vec<GroupMemberEdits> {
     let step = |add, remove| GroupMemberEdits { add, remove };
     let additions = accounts
         .add

@@ -73,12 +73,13 @@ impl Groups<'_> {
             let is_permanent_member = end.is_none() && own_groups.contains(&id);
             if let Some(group) = view.object(&id)?
                 && !is_permanent_member
-                && let Some(latest) = latest_end(&view, &group, user_id, now)?
+                // There is no latest expiry if the user may not join the group.
+                && let Some(latest_expiry) = latest_end(&view, &group, user_id, now)?
             {
                 joinable.push(JoinableGroup {
                     id,
                     name: group.group_name().to_owned(),
-                    longest_ms: latest.0 - now.0,
+                    longest_ms: latest_expiry.0 - now.0,
                     end,
                 });
             }

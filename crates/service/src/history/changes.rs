@@ -225,6 +225,7 @@ impl History<'_> {
         let record = match record {
             Some(record) => record,
             None if revision <= floor => {
+                // The error is about the changes after `since`, which must include this one.
                 let since = Revision(revision.0.saturating_sub(1));
                 return Err(ServiceError::ChangesGone { since, floor });
             }
@@ -245,13 +246,15 @@ impl History<'_> {
         // Authorize for the client's own account if the change concerns it, and otherwise for the
         // whole history. Naming the changed object instead would reveal it in the error to a client
         // that may read only its own history.
-        let concerned_own_id = match &caller.login {
-            Some(login) if caller.admin.is_none() => by_token::claimed_account(&view, login)?
-                .filter(|id| {
-                    let object_change = record.as_ref().and_then(HistoryRecord::object);
-                    object_change.is_some_and(|change| concerns(change, id))
-                }),
-            Some(_) | None => None,
+        let concerned_own_id = if caller.admin.is_none()
+            && let Some(login) = &caller.login
+            && let Some(own_id) = by_token::claimed_account(&view, login)?
+            && let Some(change) = record.as_ref().and_then(HistoryRecord::object)
+            && concerns(change, &own_id)
+        {
+            Some(own_id)
+        } else {
+            None
         };
         drop(view);
         let principal = self.authorize_changes(caller, concerned_own_id).await?;
@@ -357,12 +360,13 @@ impl History<'_> {
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ObjectChangesPage>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        let id = self.resolve_id(selector)?;
-        let principal = self
-            .authorize_changes(caller, id.as_ref().ok().copied())
-            .await?;
+        let resolved = self.resolve_id(selector)?;
+        // Authorize before reporting a missing object, so that only a client that may read the
+        // whole history learns that it is missing.
+        let id_if_found = resolved.as_ref().ok().copied();
+        let principal = self.authorize_changes(caller, id_if_found).await?;
         let view = self.service.node.read()?;
-        let id = or_rejected(&view, id)?;
+        let id = or_rejected(&view, resolved)?;
         let history = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
         let visibility = ChangeHistoryVisibility {
             member_names: limits.member_names,
@@ -463,6 +467,7 @@ impl History<'_> {
 
     fn count_watcher(self) -> Result<SubscriptionCountGuard, ServiceError> {
         let before = self.state.watchers.fetch_add(1, Ordering::Relaxed);
+        // Over the limit, dropping this guard takes the increment back.
         let counted = SubscriptionCountGuard(Arc::clone(&self.state.watchers));
         if before < WATCHERS_MAX {
             Ok(counted)
@@ -484,30 +489,7 @@ impl History<'_> {
         let floor = view.changes_floor()?;
         check_since(view, since, floor)?;
         let visibility = self.change_visibility(caller, view, principal)?;
-        let mut records = Vec::new();
-        let mut bytes = 0;
-        let mut more = false;
-        view.changes(since, |revision, record| {
-            if is_planted(PlantedBug::ChangeMissing) && revision.0.is_multiple_of(16) {
-                return Ok(true);
-            }
-            more = records.len() >= limit || bytes > PAGE_BYTES_MAX;
-            if !more {
-                bytes += record.bytes();
-                records.push((revision, record));
-            }
-            Ok(!more)
-        })?;
-        // Restores from a backup are stored apart from the changes, so merge them in by revision.
-        // One that follows the last record belongs to a later page, if there is one.
-        for restore in view.restores()? {
-            let index = records.partition_point(|(revision, _)| *revision < restore.revision);
-            if restore.revision > since && (index < records.len() || !more) {
-                records.insert(index, (restore.revision, restore.record()));
-            }
-        }
-        more |= records.len() > limit;
-        records.truncate(limit);
+        let (records, more) = records_after(view, since, limit)?;
         // The last page covers everything up to the revision of the view, even if no change was
         // made at that revision.
         let revision = match records.last() {
@@ -527,7 +509,7 @@ impl History<'_> {
     }
 
     /// Finds the id of an object by its name or id. Also finds deleted objects whose history is
-    /// kept.
+    /// kept. The outer error is a failed read; the inner one means that there is no such object.
     fn resolve_id(
         self,
         selector: &ObjectSelector,
@@ -560,16 +542,50 @@ impl History<'_> {
         }
         let roles = usable_roles(caller, view, principal)?;
         let reads_all = roles.iter().any(|role| role.includes(Role::Auditor));
+        let is_admin = roles.contains(&Role::Operator);
         let own = if reads_all { None } else { principal.account() };
         Ok(ChangeHistoryVisibility {
             // `client_view` limits a client with `own` to the addresses in changes of its own
             // account.
-            addresses: roles.contains(&Role::Operator) || own.is_some(),
-            secret_paths: roles.contains(&Role::Operator),
+            addresses: is_admin || own.is_some(),
+            secret_paths: is_admin,
             own,
             member_names: usize::MAX,
         })
     }
+}
+
+type Records = Vec<(Revision, HistoryRecord)>;
+
+/// Reads one page of the records after the revision `since`, and returns whether more follow.
+fn records_after(view: &ReadView, since: Revision, limit: usize) -> Result<(Records, bool), Fault> {
+    let mut records = Vec::new();
+    let mut bytes = 0;
+    let mut more = false;
+    // The callback returns whether to continue.
+    view.changes(since, |revision, record| {
+        if is_planted(PlantedBug::ChangeMissing) && revision.0.is_multiple_of(16) {
+            return Ok(true);
+        }
+        if records.len() >= limit || bytes > PAGE_BYTES_MAX {
+            more = true;
+            return Ok(false);
+        }
+        bytes += record.bytes();
+        records.push((revision, record));
+        Ok(true)
+    })?;
+    // Restores from a backup are stored apart from the changes, so merge them in by revision.
+    for restore in view.restores()? {
+        let index = records.partition_point(|(revision, _)| *revision < restore.revision);
+        let is_on_later_page = more && index == records.len();
+        if restore.revision > since && !is_on_later_page {
+            records.insert(index, (restore.revision, restore.record()));
+        }
+    }
+    more |= records.len() > limit;
+    records.truncate(limit);
+    Ok((records, more))
 }
 
 /// Returns an error if changes after the revision `since` are missing. This happens if they were
@@ -590,7 +606,8 @@ pub(crate) fn check_since(
     }
 }
 
-/// Whether the change belongs to the history of the object with this id.
+/// Whether the change belongs to the history of the object with this id: it changed the object, or
+/// mentions it without giving it a new version.
 fn concerns(record: &ChangeRecord, id: &ObjectId) -> bool {
     record.changed(id) || record.mentions().any(|mentioned| mentioned == *id)
 }
@@ -645,13 +662,13 @@ fn client_view(
         ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => String::new(),
     };
     let object_id = object_change.map(|record| record.id);
-    let address = visibility.addresses
-        && !record.stamp().is_by_server()
-        && visibility.own.is_none_or(|own| Some(own) == object_id);
+    let may_see_address =
+        visibility.addresses && visibility.own.is_none_or(|own| Some(own) == object_id);
+    let shows_address = may_see_address && !record.stamp().is_by_server();
     Ok(VisibleChange {
         revision,
         record,
-        address,
+        address: shows_address,
         members,
         ends,
         actor,

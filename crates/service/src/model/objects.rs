@@ -1,4 +1,7 @@
 //! Creates, changes, deletes and reads one account or group.
+//!
+//! A *verifier* is a password hash. A request has either a password, which is hashed here, or a
+//! verifier that was computed elsewhere.
 
 use quorid_directory::{
     Action, AttributeEdit, DirectoryObject, HashChange, LOGIN_NAME, ObjectId, ObjectKind,
@@ -12,7 +15,10 @@ use quorid_storage::Fault;
 use crate::{
     AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups,
     Objects, PasswordChange, ReadConsistency, ServiceError, VisibleObject,
-    permissions::{account_authorization::AccountChange, visibility::Visibility},
+    permissions::{
+        account_authorization::{AccountChange, Authorization},
+        visibility::Visibility,
+    },
 };
 
 // Changes return boxed futures. As `async fn`, each interface would compile the write path again.
@@ -59,12 +65,11 @@ impl<'a> Objects<'a> {
             self.service
                 .check_growth(caller, new.request, &operation)
                 .await?;
-            if let (
-                Some(password),
-                Operation::Create {
+            // The operation is always a `Create`. It was built before the hash, for `check_growth`.
+            if let Some(password) = new.password
+                && let Operation::Create {
                     verifier, edits, ..
-                },
-            ) = (new.password, &mut operation)
+                } = &mut operation
             {
                 let hash = self
                     .service
@@ -111,21 +116,7 @@ impl<'a> Objects<'a> {
                 .permissions()
                 .authorize_account_change(caller, &account_change)
                 .await?;
-            let renames = change.edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
-            if renames
-                && authorization.is_itself
-                && let Some(id) = authorization.principal.account()
-                && !self
-                    .service
-                    .permissions()
-                    .may_rename_itself(&self.service.node.read()?, &id)?
-            {
-                let what = "changing your own username";
-                let refused = Err(AccessDenied::AdminNeeded { what }.into());
-                let audit = self.service.audit();
-                let line = || audit.account_line(&authorization.principal, &account_change);
-                return audit.record_refusal(caller, line, refused);
-            }
+            self.check_own_rename(caller, &account_change, &authorization)?;
             if matches!(change.password, PasswordChange::SetVerifier(_)) {
                 self.service
                     .passwords()
@@ -156,7 +147,6 @@ impl<'a> Objects<'a> {
                 verifier: verifier.clone(),
                 members: None,
             };
-            // Contradictions between the options of an app are checked here, before the proposal.
             if edits_app_option(&change.edits) {
                 self.check_app_options(caller, &authorization.principal, operation())
                     .await?;
@@ -168,7 +158,32 @@ impl<'a> Objects<'a> {
         })
     }
 
-    /// Rejects a change that adds a contradiction to the options of an app.
+    /// Denies a change by which an account renames itself although it may not, and writes the
+    /// denial to the audit log.
+    fn check_own_rename(
+        self,
+        caller: &Caller,
+        change: &AccountChange<'_>,
+        authorization: &Authorization,
+    ) -> Result<(), ServiceError> {
+        let permissions = self.service.permissions();
+        if let Some(edits) = change.edits
+            && edits.iter().any(|edit| edit.attribute == LOGIN_NAME)
+            && authorization.is_itself
+            && let Some(id) = authorization.principal.account()
+            && !permissions.may_rename_itself(&self.service.node.read()?, &id)?
+        {
+            let what = "changing your own username";
+            let denied = Err(AccessDenied::AdminNeeded { what }.into());
+            let audit = self.service.audit();
+            let line = || audit.account_line(&authorization.principal, change);
+            return audit.record_refusal(caller, line, denied);
+        }
+        Ok(())
+    }
+
+    /// Rejects a change that adds a contradiction to the options of an app. It compares the app
+    /// with the result of a dry run, so contradictions that the app already has are tolerated.
     async fn check_app_options(
         self,
         caller: &Caller,
@@ -180,7 +195,8 @@ impl<'a> Objects<'a> {
         let command = self
             .service
             .command(&caller.address, principal.clone(), None, change);
-        // Ignore other rejections here: the actual proposal reports them.
+        // There is nothing to check if the account is no app, or if the dry run is rejected and so
+        // has no object. The actual proposal reports such a rejection.
         let Some(after) = view.dry_run(&command)?.object.filter(is_oauth_client) else {
             return Ok(());
         };

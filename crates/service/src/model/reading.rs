@@ -67,6 +67,7 @@ pub struct Reader {
     pub(crate) visibility: Visibility,
     revision: Revision,
     now: Time,
+    /// Network address of the client, by which clients take turns.
     source: Option<SourceAddress>,
     address: ClientAddress,
     positions: Arc<RecentListPositions>,
@@ -99,7 +100,9 @@ pub struct AccountCursor {
 #[derive(Debug)]
 pub struct RunningDirectorySearch {
     filter: SearchFilter,
+    /// The candidates: objects that the search reads and compares with `filter`.
     source: SearchCandidateSource,
+    /// Id after which the next step continues.
     after: Option<ObjectId>,
     /// Number of objects that the search reads in the next step. The number is adjusted so that a
     /// step takes about [`STEP_DURATION`], however expensive the filter is.
@@ -157,11 +160,13 @@ impl Objects<'_> {
         let denial = reader.visibility.denial(&reader.view, &filter)?;
         let after = cursor.map(|cursor| cursor.after);
         let mut search = reader.search(filter, after).await?;
-        // Expensive pages also wait in `page_queue`, and keep their permit until the page is
-        // complete.
+        // A page needs much memory, so each thread builds only one expensive page at a time: the
+        // one that holds the permit of `page_queue`. A page turns out to be expensive either here
+        // or at its second step. Admins skip this queue.
         let page_queue = PAGES.with(Arc::clone);
+        let is_admin = caller.admin.is_some();
         let mut page_permit = None;
-        if search.is_long() && caller.admin.is_none() {
+        if search.is_long() && !is_admin {
             // While this request waits for the searches of other clients, it does not hold the
             // object ids of its own search, to save memory.
             let filter = search.into_filter();
@@ -173,13 +178,9 @@ impl Objects<'_> {
             if search.has_ended() || accounts.len() == limit {
                 break;
             }
-            // A page that needs a second step is expensive too, so it joins `page_queue` now.
-            // Admins, and clients that want only a few accounts, skip this queue.
-            if step == 1
-                && limit > FIRST_STEP_OBJECTS
-                && page_permit.is_none()
-                && caller.admin.is_none()
-            {
+            // A page of only a few accounts stays cheap, however many steps it takes.
+            let is_expensive = step == 1 && limit > FIRST_STEP_OBJECTS;
+            if is_expensive && !is_admin && page_permit.is_none() {
                 page_permit = Some(page_queue.turn(reader.source).await);
             }
             let found = reader.next(&mut search, limit - accounts.len()).await?;
@@ -199,8 +200,10 @@ impl Objects<'_> {
             // waits in the queue of searches again.
             reader.wait_for_turn().await;
         }
-        let is_blind =
-            denial.is_some() && accounts.is_empty() && cursor.is_none_or(|cursor| cursor.is_blind);
+        // `is_blind` carries over from page to page that the search needs a hidden attribute and
+        // has found nothing so far.
+        let was_blind = cursor.is_none_or(|cursor| cursor.is_blind);
+        let is_blind = denial.is_some() && was_blind && accounts.is_empty();
         if let Some(denial) = denial
             && is_blind
             && search.has_ended()
@@ -372,11 +375,8 @@ impl Reader {
         if !was_slow && search.misses >= MISSES_MAX {
             self.report_slow(&search.filter)?;
         }
-        search.step_size = match started.elapsed() {
-            elapsed if elapsed > STEP_DURATION => (search.step_size / 2).max(1),
-            elapsed if elapsed < STEP_DURATION / 2 => (search.step_size * 2).min(SCAN_STEP_MAX),
-            _ => search.step_size,
-        };
+        search.adjust_step_size(started.elapsed());
+        // `redact` returns a copy only if it has something to hide.
         for object in &mut found {
             if let Cow::Owned(redacted) = self.visibility.redact(object) {
                 *object = redacted;
@@ -436,7 +436,7 @@ impl Reader {
 
     /// Returns up to `limit` search results whose value of a unique or indexed attribute starts
     /// with a prefix. Uses the index, so the duration does not depend on the size of the directory.
-    /// Finds nothing by an attribute that has hidden values.
+    /// Finds nothing by an attribute that has hidden values. Only the filter of `search` is used.
     pub fn find_by_prefix(
         &self,
         search: &RunningDirectorySearch,
@@ -557,6 +557,15 @@ fn has_member_condition(filter: &SearchFilter) -> bool {
 }
 
 impl RunningDirectorySearch {
+    /// Halves or doubles the step size, so that a step takes about [`STEP_DURATION`].
+    fn adjust_step_size(&mut self, last_step: Duration) {
+        if last_step > STEP_DURATION {
+            self.step_size = (self.step_size / 2).max(1);
+        } else if last_step < STEP_DURATION / 2 {
+            self.step_size = (self.step_size * 2).min(SCAN_STEP_MAX);
+        }
+    }
+
     /// Whether the search holds so many object ids that it needs much memory.
     #[must_use]
     pub fn is_long(&self) -> bool {

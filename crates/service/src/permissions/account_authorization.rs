@@ -30,7 +30,7 @@
 //! other attempts.
 
 use quorid_directory::{
-    Action, AttributeEdit, ClearTextPassword, DirectoryObject, Effect, ObjectChangeKind,
+    Action, AttributeEdit, ClearTextPassword, DirectoryObject, Effect, ObjectChangeKind, ObjectId,
     ObjectSelector, Operation, Principal, Rejection, RequestId, Revision, StateView as _,
     StoredHash, is_privileged,
 };
@@ -42,6 +42,9 @@ use crate::{
     authentication::{guard::LoginAttempt, usernames::is_name_of},
     engine::audit::claim_line,
 };
+
+/// A version that no password has. The state machine executes no command whose principal names it.
+const NO_PASSWORD_VERSION: Revision = Revision(0);
 
 /// Request to change or delete an account, reduced to the parts that the authorization needs.
 pub(crate) struct AccountChange<'a> {
@@ -61,6 +64,14 @@ pub(crate) struct Authorization {
 }
 
 impl Authorization {
+    /// Authorization of a client that acts as the account itself, by this version of its password.
+    fn itself(id: ObjectId, password: Revision) -> Self {
+        Self {
+            principal: Principal::Account { id, password },
+            is_itself: true,
+        }
+    }
+
     /// Authorization of a client that is not logged in as the account that it changes.
     fn other(principal: Principal) -> Self {
         Self {
@@ -106,13 +117,9 @@ impl Permissions<'_> {
             return first;
         };
         let authorization = self.authorize_account_change(caller, requested).await?;
+        let principal = authorization.principal;
         self.service
-            .propose(
-                caller,
-                authorization.principal,
-                requested.request,
-                operation(),
-            )
+            .propose(caller, principal, requested.request, operation())
             .await
     }
 
@@ -163,41 +170,36 @@ impl Permissions<'_> {
                 principal,
             });
         }
-        let has_password = verifier.is_some();
+        if is_retry {
+            // There is a hash only in the cases in which a retry must prove the password (see the
+            // module documentation).
+            if verifier.is_some() {
+                self.check_current_password(caller, requested, &account, verifier, is_retry)
+                    .await?;
+            }
+            // The command must only return the stored outcome, and never be executed again.
+            return Ok(Authorization::itself(account.id, NO_PASSWORD_VERSION));
+        }
         if let Some(verifier) = verifier {
-            // If the account is disabled, expired or not valid yet, the response and its duration
-            // are the same as for a wrong password.
-            let usable = is_retry || account.may_log_in(self.service.clock.now());
-            let verifier = usable.then_some(verifier);
+            // If the account is disabled, expired or not valid yet, withhold its hash. The response
+            // and its duration are then the same as for a wrong password.
+            let may_log_in = account.may_log_in(self.service.clock.now());
+            let verifier = may_log_in.then_some(verifier);
             self.check_current_password(caller, requested, &account, verifier, is_retry)
                 .await?;
-        }
-        if has_password || is_retry {
-            // The command of a retried request must only return the stored outcome. No password has
-            // version 0, so with this version the state machine would refuse to execute the command
-            // again.
-            let password = match account.password_version {
-                Some(version) if !is_retry => version,
-                _ => Revision(0),
-            };
-            let principal = Principal::Account {
-                id: account.id,
-                password,
-            };
-            if !is_retry {
-                self.service
-                    .factors()
-                    .check_password_is_enough(caller, &principal)?;
-            }
-            return Ok(Authorization {
-                principal,
-                is_itself: true,
-            });
+            let version = account.password_version.unwrap_or(NO_PASSWORD_VERSION);
+            let authorization = Authorization::itself(account.id, version);
+            // An account may need MFA in addition to its password.
+            self.service
+                .factors()
+                .check_password_is_enough(caller, &authorization.principal)?;
+            return Ok(authorization);
         }
         // The account has no password with which the client could prove that it is its own.
         if anonymous_writes {
             return Ok(Authorization::other(Principal::Unauthenticated));
         }
+        // The error below reveals that the account exists, so only a valid login may get it.
         self.authenticate_reader(caller, requested, Some(&account))
             .await?;
         Err(AccessDenied::AdminNeeded {
@@ -240,7 +242,9 @@ impl Permissions<'_> {
         };
         match self.check_permission(caller, &view, &principal, action) {
             Ok(()) => Ok(Some(principal)),
+            // The scope of the client's token forbids the change, so no other way is tried.
             Err(refused) if refused.is_out_of_scope() && !is_retry => Err(refused),
+            // An ordinary account is treated like a client without a login.
             Err(ServiceError::Rejected { .. }) if !is_privileged(&view, &id)? => Ok(None),
             // The command of a repeated request is not executed again. It only returns the first
             // answer.
@@ -269,6 +273,8 @@ impl Permissions<'_> {
         Ok(requested.current_password)
     }
 
+    /// Looks up the account of a request. If the request id has already changed or deleted an
+    /// object, the request is a retry, and the account comes from the stored outcome.
     fn load_change_target(self, requested: &AccountChange<'_>) -> Result<Target, ServiceError> {
         let view = self.service.node.read()?;
         if let Some(request) = &requested.request
@@ -295,7 +301,8 @@ impl Permissions<'_> {
         })
     }
 
-    /// Checks that the client knows the password of the account that it wants to change.
+    /// Checks that the client knows the password of the account that it wants to change. Without a
+    /// `verifier`, the stored hash, every password counts as wrong.
     async fn check_current_password(
         self,
         caller: &Caller,
@@ -374,7 +381,7 @@ impl Permissions<'_> {
     }
 
     /// Authenticates a client that must be allowed to read the directory, because the response will
-    /// reveal whether an account exists.
+    /// reveal whether an account exists. A client without a login always gets `WrongPassword`.
     async fn authenticate_reader(
         self,
         caller: &Caller,

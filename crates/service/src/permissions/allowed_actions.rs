@@ -58,38 +58,14 @@ impl Permissions<'_> {
         let may_revoke = object.kind.is_account() && may(Action::RevokeTokens(object))?;
         let may_set_password = !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?;
         let has_password_source = self.service.sources().password_source(object)?.is_some();
-        // Whether a user may change an attribute depends only on its `rule`: the roles that may
-        // change it, and whether it is the username. So `decisions` caches one check for each rule.
-        let mut attributes = BTreeSet::new();
-        let mut decisions: Vec<((WriteAccess, bool), bool)> = Vec::new();
-        for row in view.schema().rows() {
-            let is_username = row.number == LOGIN_NAME;
-            if !row.kinds.contains(&object.kind) || (is_username && !may_rename) {
-                continue;
-            }
-            let rule = (row.changed_by, is_username);
-            let cached = decisions.iter().find(|(checked, _)| *checked == rule);
-            let is_allowed = if let Some(&(_, is_allowed)) = cached {
-                is_allowed
-            } else {
-                let edit = AttributeEdit {
-                    attribute: row.number,
-                    action: EditAction::Clear,
-                };
-                let is_allowed = may(Action::Change(object, &[edit], PasswordAction::Keep))?;
-                decisions.push((rule, is_allowed));
-                is_allowed
-            };
-            if is_allowed {
-                attributes.insert(row.number);
-            }
-        }
+        let attributes = changeable_attributes(&view, object, may_rename, may)?;
         Ok(AllowedObjectActions {
             attributes,
             password: may_set_password && !has_password_source,
             confirmation_link: may_set_password && has_password_source,
             factors: !is_itself && may(Action::ChangeFactors(object))?,
             members: may(Action::ChangeMembers(object))?,
+            // As in `check_own_deletion`, self-deletion needs anonymous writes to be allowed.
             delete: (!is_itself || self.service.access.anonymous_can_write())
                 && may(Action::Delete(object))?,
             history: may_read_history,
@@ -98,6 +74,43 @@ impl Permissions<'_> {
             tokens: may_create_token(&view, now, &principal, object)?,
         })
     }
+}
+
+/// Returns the attributes of `object` that a user may change. `may` checks an action for that user.
+fn changeable_attributes(
+    view: &ReadView,
+    object: &DirectoryObject,
+    may_rename: bool,
+    may: impl Fn(Action<'_>) -> Result<bool, Fault>,
+) -> Result<BTreeSet<AttributeNumber>, Fault> {
+    let mut attributes = BTreeSet::new();
+    // The answer depends only on an attribute's `rule`: the roles that may change it, and whether
+    // it is the username. So check each rule once, and keep it here with its answer.
+    let mut decisions: Vec<((WriteAccess, bool), bool)> = Vec::new();
+    for row in view.schema().rows() {
+        let is_username = row.number == LOGIN_NAME;
+        if !row.kinds.contains(&object.kind) || (is_username && !may_rename) {
+            continue;
+        }
+        let rule = (row.changed_by, is_username);
+        let cached = decisions.iter().find(|(checked, _)| *checked == rule);
+        let is_allowed = if let Some(&(_, is_allowed)) = cached {
+            is_allowed
+        } else {
+            // Clearing stands for any edit, because it needs no value.
+            let edit = AttributeEdit {
+                attribute: row.number,
+                action: EditAction::Clear,
+            };
+            let is_allowed = may(Action::Change(object, &[edit], PasswordAction::Keep))?;
+            decisions.push((rule, is_allowed));
+            is_allowed
+        };
+        if is_allowed {
+            attributes.insert(row.number);
+        }
+    }
+    Ok(attributes)
 }
 
 /// Whether a user could create a token for `owner` after re-authenticating.
@@ -114,6 +127,7 @@ fn may_create_token(
         return Ok(false);
     };
     let create = Action::CreateToken(owner, TokenPurpose::Program);
+    // Judge a user with a password as if they had just entered it.
     if let Some(password) = user.password_version {
         return Ok(authorize(view, now, &Principal::Account { id, password }, create)?.is_ok());
     }

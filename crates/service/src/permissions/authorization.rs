@@ -1,5 +1,5 @@
-//! Determines the principal of a requesting client, and checks its permissions. No other module
-//! does this.
+//! Determines the principal of a requesting client, and checks its permissions. Changes of an
+//! account, which its password can also authorize, are in `account_authorization`.
 
 use quorid_directory::{
     Action, Command, DirectoryHistoryReader as _, ObjectChangeKind, ObjectId, ObjectKind,
@@ -61,7 +61,8 @@ impl Permissions<'_> {
         allows_anonymous: bool,
     ) -> Result<Principal, ServiceError> {
         self.service.certificates().note_caller(caller);
-        let principal = match (&caller.admin, &caller.login) {
+        // No error returns early, so that `record_refusal` sees every denial.
+        let authorized = match (&caller.admin, &caller.login) {
             (Some(name), _) => Ok(Principal::Admin(name.clone())),
             (None, None) if allows_anonymous => Ok(Principal::Unauthenticated),
             (None, None) => Err(AccessDenied::AdminNeeded { what }.into()),
@@ -71,26 +72,26 @@ impl Permissions<'_> {
                     let view = self.service.node.read()?;
                     match self.check_permission(caller, &view, &principal, action) {
                         Ok(()) => Ok(principal),
-                        Err(refused) if refused.is_out_of_scope() => Err(refused),
+                        // The scope of a token applies even where anonymous clients may act.
+                        Err(error) if error.is_out_of_scope() => Err(error),
                         Err(ServiceError::Rejected { .. }) if allows_anonymous => {
                             Ok(Principal::Unauthenticated)
                         }
-                        Err(refused) => Err(refused),
+                        Err(error) => Err(error),
                     }
                 })
             }
         };
         self.service
             .audit()
-            .record_refusal(caller, || refused(action, what), principal)
+            .record_refusal(caller, || refused(action, what), authorized)
     }
 
-    /// Authorizes a request about an account or a token that may not exist. If it is missing, the
-    /// caller chooses with `action` who may learn that.
+    /// Authorizes a request about an account or a token that may not exist. If it is missing,
+    /// `action` decides who may learn that.
     ///
-    /// - `Some(action)` requires the permission for that action. For a missing account, callers
-    ///   pass `Action::Create` of a service, so that only clients that could manage it are
-    ///   admitted.
+    /// - `Some(action)` requires the permission for that action. For a missing account, pass
+    ///   `Action::Create` of a service, so that only clients that could manage it are admitted.
     /// - `None` checks no permission: it admits every client with a valid login or an admin
     ///   certificate. Pass it only if the account or token is missing, and all of them may know.
     pub(crate) async fn authorize_for_account(
@@ -119,6 +120,7 @@ impl Permissions<'_> {
         action: Action<'_>,
     ) -> Result<(), ServiceError> {
         let now = self.service.clock.now();
+        // First the replicated rules, then whether a password without MFA is enough.
         or_rejected(view, authorize(view, now, principal, action)?)?;
         bare_password::check_action(caller, view, principal, action)
     }
@@ -133,19 +135,7 @@ impl Permissions<'_> {
         if self.service.access.anonymous_can_write() {
             return Ok(());
         }
-        let deleted = if let Operation::Delete { target, .. } = &command.operation {
-            let found = self.service.node.read()?.find(target)?;
-            found.ok().map(|object| object.id)
-        } else if let Operation::Revert { revision } = command.operation {
-            let creations = [ObjectChangeKind::Created, ObjectChangeKind::Restored];
-            let record = self.service.node.read()?.change(revision)?;
-            record
-                .filter(|record| creations.contains(&record.change_kind))
-                .map(|record| record.id)
-        } else {
-            None
-        };
-        if deleted != Some(own) {
+        if self.deleted_by(&command.operation)? != Some(own) {
             return Ok(());
         }
         // A retry only gets its first outcome again.
@@ -153,6 +143,22 @@ impl Permissions<'_> {
             Some(_) => Ok(()),
             None => Err(AccessDenied::OwnDeletion.into()),
         }
+    }
+
+    /// Returns the object that an operation would delete, directly or by undoing its creation or
+    /// restore.
+    fn deleted_by(self, operation: &Operation) -> Result<Option<ObjectId>, ServiceError> {
+        if let Operation::Delete { target, .. } = operation {
+            let found = self.service.node.read()?.find(target)?;
+            return Ok(found.ok().map(|object| object.id));
+        }
+        let Operation::Revert { revision } = operation else {
+            return Ok(None);
+        };
+        let creations = [ObjectChangeKind::Created, ObjectChangeKind::Restored];
+        let record = self.service.node.read()?.change(*revision)?;
+        let creation = record.filter(|record| creations.contains(&record.change_kind));
+        Ok(creation.map(|record| record.id))
     }
 
     /// Whether an account may change its own username. Accounts with the admin role always

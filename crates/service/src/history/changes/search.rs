@@ -75,8 +75,7 @@ impl History<'_> {
         }
         let started = Instant::now();
         let mut changes = Vec::new();
-        // The work since other requests could last run, counted in small changes.
-        let mut cost_since_yield = 0;
+        // The changes up to this revision were deleted from the history.
         let floor = view.changes_floor()?;
         // Restores are stored apart from the changes, so merge them in by revision.
         let mut restores = view.restores()?;
@@ -89,15 +88,17 @@ impl History<'_> {
             let restore = revisions.filter(|revision| *revision <= until).max();
             Ok::<_, Fault>(view.last_change_until(until)?.max(restore))
         };
+        // The work since other requests could last run: one for each change, and more for its
+        // members.
+        let mut cost_since_yield = 0;
+        // The next revision to examine. When the loop ends, the next page starts there.
         let mut next = latest_revision_up_to(until)?;
         while let Some(revision) = next
             && changes.len() < limits.changes
         {
             let restore = restores.iter().find(|restore| restore.revision == revision);
-            if let Some(record) = view
-                .recorded(revision)?
-                .or(restore.map(|restore| restore.record()))
-            {
+            let restore_record = restore.map(|restore| restore.record());
+            if let Some(record) = view.recorded(revision)?.or(restore_record) {
                 yield_if_large(&record, caller.source()).await;
                 cost_since_yield += record
                     .object()
@@ -127,6 +128,8 @@ pub(crate) fn last_before(view: &ReadView, time: Time, until: Revision) -> Resul
     let mut high = until.0;
     while low < high {
         let middle = low + (high - low).div_ceil(2);
+        // Not every revision has a change, so take the time of the last one up to `middle`. If
+        // there is none, `middle` counts as before `time`.
         let last = view.last_change_until(Revision(middle))?;
         let record = match last {
             Some(revision) => view.recorded(revision)?,

@@ -64,6 +64,7 @@ impl Reader {
         let list = required
             .is_none_or(|attribute| self.shows_of_users(attribute))
             .then_some(List { kinds, required });
+        // Ask for an empty page, because only the total is needed.
         let (_, total) = self.page_and_total(list, search, 0, 0).await?;
         Ok(total)
     }
@@ -102,20 +103,23 @@ impl Reader {
         };
         search.after = cached.map(|position| position.after);
         let mut ids = Vec::new();
-        let mut objects_before = cached.map_or(0, |position| position.objects_before);
+        // Number of objects from the start of the list up to where the search is.
+        let mut counted = cached.map_or(0, |position| position.objects_before);
         // A cached position has the total, so the search stops when the page is full. Without one,
         // it continues to the end to count all results.
         while !search.has_ended() && (cached.is_none() || ids.len() < limit) {
-            let remaining =
-                cached.map_or(usize::MAX, |_| skip.saturating_add(limit) - objects_before);
+            let remaining = match cached {
+                Some(_) => skip.saturating_add(limit) - counted,
+                None => usize::MAX,
+            };
             for object in self.next(&mut search, remaining).await? {
-                objects_before += 1;
-                if objects_before > skip && ids.len() < limit {
+                counted += 1;
+                if counted > skip && ids.len() < limit {
                     ids.push(object.id);
                 }
             }
         }
-        let total = cached.map_or(objects_before, |position| position.total);
+        let total = cached.map_or(counted, |position| position.total);
         if let Some(list) = list {
             // Also remember the start of the list, because apps ask for the first page or the total
             // again and again, to test their connection.
@@ -174,8 +178,8 @@ impl RecentListPositions {
 }
 
 impl List {
-    /// Returns 1 if an object joins the list with this change, and -1 if it leaves. `None` if the
-    /// history cannot tell.
+    /// Returns 1 if an object joins the list with this change, -1 if it leaves, and otherwise 0.
+    /// `None` if the history cannot tell.
     fn growth(self, record: &ChangeRecord) -> Option<isize> {
         let Some(attribute) = self.required else {
             return Some(match record.change_kind {
@@ -184,12 +188,17 @@ impl List {
                 ObjectChangeKind::Changed | ObjectChangeKind::Purged => 0,
             });
         };
-        // The object joins when the attribute gets its first value, and leaves when it loses its
-        // last. A purge erases the values in earlier records, so they can no longer be counted.
-        (record.change_kind != ObjectChangeKind::Purged).then(|| {
-            record.attributes.get(&attribute).map_or(0, |values| {
-                isize::from(values.before.is_empty()) - isize::from(values.after.is_empty())
-            })
+        // A purge erases the values in earlier records, so they can no longer be counted.
+        if record.change_kind == ObjectChangeKind::Purged {
+            return None;
+        }
+        let Some(values) = record.attributes.get(&attribute) else {
+            return Some(0);
+        };
+        Some(match (values.before.is_empty(), values.after.is_empty()) {
+            (true, false) => 1,  // The attribute gets its first value.
+            (false, true) => -1, // It loses its last value.
+            (true, true) | (false, false) => 0,
         })
     }
 }
@@ -202,13 +211,14 @@ impl ListPosition {
             return Ok(None);
         }
         let mut bytes = 0;
-        let mut is_known = true;
+        let mut is_growth_known = true;
+        // The callback returns whether to continue.
         view.changes(self.revision, |_, record| {
             if let Some(record) = record.object()
                 && self.list.kinds.contains(&record.kind)
             {
                 let Some(added) = self.list.growth(record) else {
-                    is_known = false;
+                    is_growth_known = false;
                     return Ok(false);
                 };
                 self.total = self.total.saturating_add_signed(added);
@@ -220,6 +230,6 @@ impl ListPosition {
             Ok(bytes <= CHANGES_BYTES_MAX)
         })?;
         self.revision = view.revision()?;
-        Ok((is_known && bytes <= CHANGES_BYTES_MAX).then_some(self))
+        Ok((is_growth_known && bytes <= CHANGES_BYTES_MAX).then_some(self))
     }
 }

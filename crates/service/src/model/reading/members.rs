@@ -1,6 +1,6 @@
 //! Lists of the members of a group, which are read in steps so that other requests need not wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map::Entry};
 
 use quorid_directory::{
     GroupMembership, ObjectId, ObjectKind, ObjectView as _, StagedChangePhase, StateView as _,
@@ -19,6 +19,7 @@ pub struct GroupMemberCursor {
     nested_indexes: Option<BTreeMap<ObjectId, usize>>,
     /// Index in `groups` of the group that is being listed.
     group_index: usize,
+    /// Position within that group. `None` at its start.
     after: Option<GroupMembership>,
 }
 
@@ -80,11 +81,10 @@ impl Reader {
         // Breadth-first search: `members.groups` is both the queue and the result.
         while let Some(group) = members.groups.get(group_index) {
             for subgroup in self.view.nested_groups(group)? {
-                let index = members.groups.len();
-                group_indexes.entry(subgroup).or_insert_with(|| {
+                if let Entry::Vacant(entry) = group_indexes.entry(subgroup) {
+                    entry.insert(members.groups.len());
                     members.groups.push(subgroup);
-                    index
-                });
+                }
             }
             group_index += 1;
         }
@@ -105,9 +105,12 @@ impl Reader {
         };
         let step = self.members_step(group, members.after.as_ref(), limit)?;
         let mut names = Vec::with_capacity(step.members.len());
+        // A list that includes nested groups has their accounts in place of the groups themselves.
+        let lists_only_accounts = members.nested_indexes.is_some();
         for GroupMembership { kind, member, .. } in &step.members {
-            let is_nested_group = members.nested_indexes.is_some() && !kind.is_account();
-            if is_nested_group || self.is_already_listed(members, member)? {
+            if (lists_only_accounts && !kind.is_account())
+                || self.is_already_listed(members, member)?
+            {
                 continue;
             }
             let name = self.name_of(*kind, member)?;
