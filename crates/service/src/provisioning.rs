@@ -51,7 +51,7 @@ const RESERVED_HEADERS: [&str; 9] = [
 /// Prefix of a secret for webhooks. The key follows in Base64.
 const WEBHOOK_PREFIX: &str = "whsec_";
 
-/// The service's operations for deliveries.
+/// The service's operations for provisioning via SCIM and webhooks.
 #[derive(Clone, Copy)]
 pub struct Deliveries<'a> {
     service: &'a DirectoryService,
@@ -93,16 +93,15 @@ pub fn webhook_key(secret: &str) -> Option<Zeroizing<Vec<u8>>> {
 pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
     let is_token = (1..=SECRET_BYTES_MAX).contains(&secret.len())
         && secret.bytes().all(|byte| byte.is_ascii_graphic());
-    let why = match protocol {
+    match protocol {
         Protocol::Scim if !is_token => {
-            "the token must be one word of up to 4,096 ASCII characters, without `Bearer`"
+            invalid("the token must be one word of up to 4,096 ASCII characters, without `Bearer`")
         }
         Protocol::Webhook if webhook_key(secret).is_none() => {
-            "the secret must be `whsec_` followed by 24 to 64 bytes in Base64"
+            invalid("the secret must be `whsec_` followed by 24 to 64 bytes in Base64")
         }
-        Protocol::Scim | Protocol::Webhook => return Ok(()),
-    };
-    invalid(why)
+        Protocol::Scim | Protocol::Webhook => Ok(()),
+    }
 }
 
 /// Checks a header for webhooks, and returns it as `name: value`. An empty text means no header.
@@ -171,7 +170,7 @@ impl Deliveries<'_> {
             .propose_any(caller, principal, request, operation)
             .await?;
         let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
-        Ok(accepted.answer(view.status(0)?))
+        Ok(accepted.answer(view.status()?))
     }
 
     /// Sets the bearer token of a SCIM target, or the signing secret of webhooks.
@@ -182,6 +181,7 @@ impl Deliveries<'_> {
         secret: &str,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
+        // Authorize before the secret is checked and encrypted, although `control` does it again.
         self.find(caller, app, protocol).await?;
         check_secret(protocol, secret)?;
         let control = Control::SetSecret(self.encrypt(secret)?);
@@ -198,6 +198,7 @@ impl Deliveries<'_> {
         header: &str,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
+        // Authorize first, as in `set_secret`.
         self.find(caller, app, protocol).await?;
         let header = normalize_header(header)?;
         let encrypted = if header.is_empty() {
@@ -255,9 +256,9 @@ impl Deliveries<'_> {
         Ok((principal, target.ok_or_else(|| no_target(protocol))?.id))
     }
 
-    /// Rounds a revision down to the last recorded change, so that the field `previous` of the next
-    /// webhook names a real change. If the history has none, rounds down to at most the last
-    /// deleted revision.
+    /// Rounds the revision of a rewind down to the last recorded change, so that the field
+    /// `previous` of the next webhook names a real change. If the history has no change that early,
+    /// the result is at most the last revision that was removed from the history.
     fn last_change_until(self, revision: Revision) -> Result<Revision, Error> {
         let view = self.service.node.read()?;
         let newest = view.revision()?;

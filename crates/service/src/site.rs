@@ -30,7 +30,9 @@ pub struct ClusterCertificates<'a> {
 
 /// The newest certificate with which each admin has called this process.
 #[derive(Default)]
-pub(crate) struct State(RwLock<BTreeMap<CommonName, AdminCertificate>>);
+pub(crate) struct State {
+    seen_admins: RwLock<BTreeMap<CommonName, AdminCertificate>>,
+}
 
 /// The public URL, and the cluster secret that encrypts the keys for its certificate.
 pub struct AcmeKeys<'a> {
@@ -77,7 +79,8 @@ impl<'a> ClusterCertificates<'a> {
         authorized.await.map(drop)
     }
 
-    /// Applies an admin's change. `edit` runs again if another change came first.
+    /// Applies an admin's change; the server's own go through [`update`](Self::update). `edit` runs
+    /// again if another change came first.
     pub async fn change(
         self,
         caller: &Caller,
@@ -95,6 +98,7 @@ impl<'a> ClusterCertificates<'a> {
             if new == stored {
                 return Ok(());
             }
+            // Only after the comparison, so that the seen certificates alone cause no command.
             self.add_seen_admins(&mut new);
             let operation = Operation::ConfigureCertificates(Box::new(new));
             let proposed = self.service.submit(caller, principal.clone(), operation);
@@ -142,8 +146,8 @@ impl<'a> ClusterCertificates<'a> {
             .await
             .ok()?;
         let acme = self.stored().ok()?.acme?;
-        let answer = acme.order?.key_authorization;
-        (!answer.is_empty()).then_some((acme.attempts.host, answer))
+        let key_authorization = acme.order?.key_authorization;
+        (!key_authorization.is_empty()).then_some((acme.attempts.host, key_authorization))
     }
 
     /// Returns the time up to which the renewals of a server are revoked.
@@ -165,9 +169,9 @@ impl<'a> ClusterCertificates<'a> {
         }
     }
 
-    /// Adds the admin certificates that this server has seen and that have not expired.
+    /// Adds the admin certificates that this server has seen, and then removes what has expired.
     pub fn add_seen_admins(self, certificates: &mut Certificates) {
-        for admin in self.service.site.0.read().values() {
+        for admin in self.service.site.seen_admins.read().values() {
             certificates.track_admin(admin.clone());
         }
         certificates.forget_expired(self.service.time());
@@ -178,7 +182,7 @@ impl<'a> ClusterCertificates<'a> {
         let (Some(name), Some(certificate)) = (&caller.admin, &caller.certificate) else {
             return;
         };
-        let seen = &self.service.site.0;
+        let seen = &self.service.site.seen_admins;
         let is_known = seen
             .read()
             .get(name)

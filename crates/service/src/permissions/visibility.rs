@@ -26,9 +26,9 @@ pub(crate) struct Visibility {
     /// Whether the client may see the attributes that are visible only to accounts with a role.
     is_staff: bool,
     /// Whether the client may see the network addresses from which objects were changed.
-    addresses: bool,
+    sees_addresses: bool,
     /// Whether the client may see path and query of webhook URLs.
-    secret_paths: bool,
+    sees_secret_paths: bool,
     /// Attributes of other users that the client may see.
     user_attributes: VisibleAttributes,
     /// The only groups that the client may see; `None` if it sees all.
@@ -38,13 +38,14 @@ pub(crate) struct Visibility {
 }
 
 impl Visibility {
-    /// All objects and attributes, as anybody sees them in an open directory.
+    /// All objects and attributes, as anybody sees them in an open directory: like staff, but
+    /// without the path and query of webhook URLs.
     pub(crate) fn all(schema: &Schema) -> Self {
         Self {
             schema: schema.clone(),
             is_staff: true,
-            addresses: true,
-            secret_paths: false,
+            sees_addresses: true,
+            sees_secret_paths: false,
             user_attributes: VisibleAttributes::ALL,
             groups: None,
             own: None,
@@ -55,7 +56,7 @@ impl Visibility {
     /// directory is open.
     pub(crate) fn without_roles(schema: &Schema, has_certificate: bool) -> Self {
         Self {
-            secret_paths: has_certificate,
+            sees_secret_paths: has_certificate,
             ..Self::all(schema)
         }
     }
@@ -70,8 +71,8 @@ impl Visibility {
     ) -> Result<Self, Fault> {
         let mut visibility = Self {
             is_staff: !roles.is_empty(),
-            addresses: roles.contains(&Role::Operator),
-            secret_paths: roles.contains(&Role::Operator),
+            sees_addresses: roles.contains(&Role::Operator),
+            sees_secret_paths: roles.contains(&Role::Operator),
             own,
             ..Self::all(view.schema())
         };
@@ -128,12 +129,11 @@ impl Visibility {
     /// Whether the client may see every value of this attribute in the directory, so that a search
     /// may use its index.
     pub(crate) fn shows_all_values(&self, attribute: AttributeNumber) -> bool {
-        let kinds = self
-            .schema
-            .by_number(attribute)
-            .map_or(ObjectKind::ALL, |row| row.kinds);
+        let row = self.schema.by_number(attribute);
+        let kinds = row.map_or(ObjectKind::ALL, |row| row.kinds);
         kinds.iter().all(|kind| {
-            self.shows_of_kind(*kind, attribute) && (kind.is_account() || self.groups.is_none())
+            let shows_all_objects = kind.is_account() || self.groups.is_none();
+            self.shows_of_kind(*kind, attribute) && shows_all_objects
         })
     }
 
@@ -141,7 +141,7 @@ impl Visibility {
     /// only this reduced object, so that a filter cannot reveal hidden values.
     pub(crate) fn redact<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
         let is_shown = |number: &AttributeNumber| self.shows_attribute(object, *number);
-        let hides_path = !self.secret_paths && object.has_secret_path();
+        let hides_path = !self.sees_secret_paths && object.has_secret_path();
         if !hides_path && object.attributes.keys().all(is_shown) {
             return Cow::Borrowed(object);
         }
@@ -156,7 +156,7 @@ impl Visibility {
     /// Redacts an object for a response, and records whether the client may see the addresses from
     /// which it was changed.
     pub(crate) fn show(&self, object: DirectoryObject) -> VisibleObject {
-        let addresses = self.addresses || self.own == Some(object.id);
+        let addresses = self.sees_addresses || self.own == Some(object.id);
         let object = match self.redact(&object) {
             Cow::Borrowed(_) => object,
             Cow::Owned(redacted) => redacted,
@@ -230,7 +230,7 @@ impl Visibility {
                 .collect()
         };
         let matches_nothing = SearchFilter::Or(Vec::new());
-        // The arms that match `Some` apply to a client that may see only those groups.
+        // The arms with `Some(visible)` apply only if some groups are hidden from the client.
         Ok(match (filter, self.groups()) {
             (SearchFilter::And(filters), _) => SearchFilter::And(restrict_each(filters)?),
             (SearchFilter::Or(filters), _) => SearchFilter::Or(restrict_each(filters)?),
@@ -238,13 +238,13 @@ impl Visibility {
                 SearchFilter::Not(Box::new(self.restrict(view, *filter)?))
             }
             (SearchFilter::LoggedInSince(_), _) if !self.is_staff => SearchFilter::Undefined,
-            (SearchFilter::Kinds(kinds), Some(groups)) if kinds == ObjectKind::GROUPS => {
-                SearchFilter::Ids(groups.clone())
+            (SearchFilter::Kinds(kinds), Some(visible)) if kinds == ObjectKind::GROUPS => {
+                SearchFilter::Ids(visible.clone())
             }
-            (SearchFilter::MemberOf { group, .. }, Some(groups)) if !groups.contains(&group) => {
+            (SearchFilter::MemberOf { group, .. }, Some(visible)) if !visible.contains(&group) => {
                 matches_nothing
             }
-            (SearchFilter::InAnyGroup, Some(groups)) => SearchFilter::InAnyOf(groups.clone()),
+            (SearchFilter::InAnyGroup, Some(visible)) => SearchFilter::InAnyOf(visible.clone()),
             (
                 SearchFilter::HasMember {
                     member,
@@ -252,11 +252,11 @@ impl Visibility {
                 },
                 Some(visible),
             ) => {
-                let member = self.object(view, &member)?;
-                let mut groups = match (member, at_any_depth) {
-                    (None, _) => Vec::new(),
-                    (Some(member), true) => view.all_groups_of(&member.id)?,
-                    (Some(member), false) => view.groups_of(&member.id)?,
+                let mut groups = match self.object(view, &member)? {
+                    // The member does not exist, or is itself a hidden group.
+                    None => Vec::new(),
+                    Some(member) if at_any_depth => view.all_groups_of(&member.id)?,
+                    Some(member) => view.groups_of(&member.id)?,
                 };
                 groups.retain(|group| visible.contains(group));
                 SearchFilter::Ids(groups.into_iter().collect())

@@ -8,9 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    AttributeEdit, AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, FOLLOWS_CLAIM,
-    GIVEN_NAME, LOGIN_NAME, MAIL, OauthSyntax, ObjectId, ObjectView as _, PROVIDER_LINK, Principal,
-    REAL_NAME, Rejection, Schema, SearchKey, Username, is_privileged,
+    AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME,
+    FOLLOWS_CLAIM, GIVEN_NAME, LOGIN_NAME, MAIL, OauthSyntax, ObjectId, ObjectView as _,
+    PROVIDER_LINK, Principal, REAL_NAME, Rejection, Schema, SearchKey, Username, is_privileged,
     providers::{Link, Permission, Refusal, Step, followed_claims},
 };
 use quorid_oidc::provider::Identity;
@@ -84,10 +84,9 @@ impl Providers<'_> {
         link: &Link,
     ) -> Result<DirectoryObject, Error> {
         if link.owner(&self.service.node.read()?)?.is_none() {
-            match self
-                .link_existing_account(caller, provider, identity, link)
-                .await
-            {
+            let linked = self.link_existing_account(caller, provider, identity, link);
+            match linked.await {
+                // No existing account matches, so create one.
                 Err(Error::Refused(Refusal::NotLinked)) if provider.settings.creates => {
                     let step = Step::Create {
                         link: link.clone(),
@@ -97,7 +96,7 @@ impl Providers<'_> {
                     self.propose_link(caller, provider.principal()?, step)
                         .await?;
                 }
-                linked => linked?,
+                result => result?,
             }
         }
         let view = self.service.node.read()?;
@@ -121,6 +120,9 @@ impl Providers<'_> {
 
     /// Links the existing account that `provider_links_by` matches. Fails with
     /// [`Refusal::NotLinked`] if that setting is empty, or no account matches.
+    ///
+    /// The setting has the form `CLAIM=CLIENT`. It matches the user whose external id, as set by
+    /// that SCIM client, equals the claim.
     async fn link_existing_account(
         self,
         caller: &Caller,
@@ -131,19 +133,18 @@ impl Providers<'_> {
         let Some((claim, _)) = provider.settings.links_by.split_once('=') else {
             return Err(Error::Refused(Refusal::NotLinked));
         };
-        match identity.text(claim) {
-            "" => invalid(format!(
+        let external_id = identity.text(claim);
+        if external_id.is_empty() {
+            return invalid(format!(
                 "the identity provider did not send the claim `{claim}`, which provider_links_by \
                  requires"
-            )),
-            id => {
-                let step = Step::Adopt {
-                    link: link.clone(),
-                    external_id: id.to_owned(),
-                };
-                self.propose_link(caller, provider.principal()?, step).await
-            }
+            ));
         }
+        let step = Step::Adopt {
+            link: link.clone(),
+            external_id: external_id.to_owned(),
+        };
+        self.propose_link(caller, provider.principal()?, step).await
     }
 
     /// Proposes a step that makes a link. The error does not say which account already has a
@@ -234,6 +235,8 @@ fn membership_changes(
     let mut candidates = current_groups.clone();
     for (claim, value) in identity.pairs() {
         let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.username()));
+        // `followed` is the value of `follows_claim` that names this claim. No group can have an
+        // invalid one.
         if AttributeSyntax::Oauth(OauthSyntax::ProviderClaim).accepts(&followed) {
             candidates.extend(view.indexed(&SearchKey::new(FOLLOWS_CLAIM, &followed))?);
         }
@@ -243,21 +246,24 @@ fn membership_changes(
         let Some(group) = view.object(&id)? else {
             continue;
         };
+        // Empty if the group does not follow this provider.
         let followed: Vec<_> = followed_claims(&group, provider).collect();
         let should_be_member = followed
             .iter()
             .any(|(claim, value)| identity.has(claim, value));
-        // A user leaves only a group that follows this provider, and only if none of its claims was
-        // withheld for being too long, as Entra ID does with many groups.
-        let has_evidence = should_be_member
-            || (!followed.is_empty()
-                && followed.iter().all(|(claim, _)| !identity.withholds(claim)));
-        if !has_evidence || should_be_member == current_groups.contains(&id) {
-            continue;
-        }
-        // A provider can remove users from a privileged group, but never add them.
-        if !should_be_member || !is_privileged(view, &id)? {
-            changes.insert(id, should_be_member);
+        let is_member = current_groups.contains(&id);
+        if should_be_member {
+            // A provider can remove users from a privileged group, but never add them.
+            if !is_member && !is_privileged(view, &id)? {
+                changes.insert(id, true);
+            }
+        } else if is_member && !followed.is_empty() {
+            // A claim that was withheld for being too long, as Entra ID does with many groups, does
+            // not prove that the user must leave.
+            let is_withheld = followed.iter().any(|(claim, _)| identity.withholds(claim));
+            if !is_withheld {
+                changes.insert(id, false);
+            }
         }
     }
     Ok(changes)
@@ -270,31 +276,12 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         return Err(Error::Unverified);
     }
     let email = identity.mail.as_deref().unwrap_or_default();
-    // Prefer the email address if the provider is restricted to a domain: the organization assigns
-    // those addresses, while users often choose their own usernames.
-    let has_domain = settings
-        .admits
-        .iter()
-        .any(|rule| rule.starts_with("hd=") || rule.starts_with("email_domain="));
-    let names = [
-        if has_domain { email } else { "" },
-        identity.text("preferred_username"),
-        identity.text("nickname"),
-        email,
-    ];
-    // Of a name that is an email address, only the part before the `@` is used.
-    let names = names.map(|name| name.split('@').next().unwrap_or_default());
-    // The edit that sets an attribute to the first of `texts` that is valid for it.
-    let first_valid = |attribute, texts: &[&str]| {
-        let syntax = Schema::builtin().by_number(attribute)?.syntax;
-        let value = texts.iter().find_map(|text| syntax.parse(text).ok())?;
-        Some(AttributeEdit::set(attribute, value))
-    };
+    let names = name_candidates(settings, identity, email);
     let is_reserved =
         |name: &str| Username::parse(name).is_ok_and(|name| SYSTEM_NAMES.contains(&name.as_str()));
     let mut usernames = names.to_vec();
     usernames.retain(|name| !is_reserved(name));
-    let Some(username) = first_valid(LOGIN_NAME, &usernames) else {
+    let Some(username) = set_first_valid(LOGIN_NAME, &usernames) else {
         return invalid(
             "the identity provider sent neither a preferred_username nor a verified email address \
              from which a valid username can be derived",
@@ -306,9 +293,39 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
     let mut full_names = vec![identity.text("name"), &full_name];
     full_names.extend(names);
     let mut edits = vec![username];
-    edits.extend(first_valid(REAL_NAME, &full_names));
-    edits.extend(first_valid(GIVEN_NAME, &[given]));
-    edits.extend(first_valid(FAMILY_NAME, &[family]));
-    edits.extend(first_valid(MAIL, &[email]));
+    edits.extend(set_first_valid(REAL_NAME, &full_names));
+    edits.extend(set_first_valid(GIVEN_NAME, &[given]));
+    edits.extend(set_first_valid(FAMILY_NAME, &[family]));
+    edits.extend(set_first_valid(MAIL, &[email]));
     Ok(edits)
+}
+
+/// The names that a new user could get, the best first. Those that are missing are empty. Of an
+/// email address, only the part before the `@` is used.
+fn name_candidates<'a>(
+    settings: &Settings,
+    identity: &'a Identity,
+    email: &'a str,
+) -> [&'a str; 4] {
+    // Prefer the email address if the provider is restricted to a domain: the organization assigns
+    // those addresses, while users often choose their own usernames. `hd` is Google's claim for the
+    // domain.
+    let has_domain = settings
+        .admits
+        .iter()
+        .any(|rule| rule.starts_with("hd=") || rule.starts_with("email_domain="));
+    let names = [
+        if has_domain { email } else { "" },
+        identity.text("preferred_username"),
+        identity.text("nickname"),
+        email,
+    ];
+    names.map(|name| name.split('@').next().unwrap_or_default())
+}
+
+/// The edit that sets an attribute to the first of `texts` that is valid for it.
+fn set_first_valid(attribute: AttributeNumber, texts: &[&str]) -> Option<AttributeEdit> {
+    let syntax = Schema::builtin().by_number(attribute)?.syntax;
+    let value = texts.iter().find_map(|text| syntax.parse(text).ok())?;
+    Some(AttributeEdit::set(attribute, value))
 }

@@ -27,10 +27,10 @@ const NEXT_BYTES_MAX: usize = 1_900;
 /// The reason why a user goes to a provider.
 #[derive(Clone, Copy)]
 pub enum Intent<'a> {
-    /// A login. For a re-authentication, the provider must prompt the user again, and no earlier
-    /// second factor counts.
+    /// A login.
     LogIn {
-        /// Whether an earlier login must not count.
+        /// Whether this is a re-authentication: the provider must prompt the user again, and no
+        /// earlier second factor counts.
         is_fresh: bool,
         /// Whether the user wants another account than the one that is logged in there.
         chooses_account: bool,
@@ -47,6 +47,7 @@ pub enum Intent<'a> {
 pub struct Attempt {
     /// Id of the provider's service account.
     provider: [u8; 16],
+    /// The OpenID Connect request, against which the callback is verified.
     login: Login,
     /// Ids of the token (a session or a password reset link) and of the account that authorize a
     /// new link to the provider. `None` for a plain login.
@@ -113,20 +114,20 @@ impl Providers<'_> {
         next: &str,
     ) -> Result<ProviderRedirect, Error> {
         let provider = self.active_provider(caller, name).await?;
-        let (linker, is_fresh) = match intent {
-            Intent::LogIn { is_fresh, .. } => (None, is_fresh),
+        let (login, linker) = match intent {
+            Intent::LogIn {
+                is_fresh,
+                chooses_account,
+            } => {
+                let mut login = self.new_login(is_fresh);
+                login.chooses_account = chooses_account;
+                (login, None)
+            }
             // Request a fresh login, so that users choose the account to link, instead of linking
             // whichever one is logged in at the provider.
-            Intent::Link(user) => (Some((user.session, user.account.id)), true),
-            Intent::Accept(link) => (Some((link.id, link.account.id)), false),
+            Intent::Link(user) => (self.new_login(true), Some((user.session, user.account.id))),
+            Intent::Accept(reset) => (self.new_login(false), Some((reset.id, reset.account.id))),
         };
-        let mut login = self.new_login(is_fresh);
-        if let Intent::LogIn {
-            chooses_account, ..
-        } = intent
-        {
-            login.chooses_account = chooses_account;
-        }
         let attempt = Attempt {
             provider: *provider.account.id.as_bytes(),
             login,
@@ -199,11 +200,13 @@ impl Providers<'_> {
         // link, account or membership is created.
         let link = Link::new(&provider.account, &identity.subject, identity.label());
         self.admit(caller, &provider, &identity, &link).await?;
-        let login = ProviderLogin {
+        let provider_login = ProviderLogin {
             is_fresh: attempt.login.was_fresh(&provider.settings, &identity),
             is_trusted: identity.is_trusted(&provider.settings),
         };
-        if attempt.logs_in && attempt.is_fresh() && !login.is_fresh {
+        // An attempt that only makes a link also requests a fresh login, but does not depend on it.
+        let requires_reauthentication = attempt.logs_in && attempt.is_fresh();
+        if requires_reauthentication && !provider_login.is_fresh {
             return invalid(if identity.values("auth_time").is_some() {
                 "re-authentication was required, but the identity provider ignored prompt=login; log out there first"
             } else {
@@ -214,8 +217,8 @@ impl Providers<'_> {
         if let Some((token, account)) = attempt.linker {
             let id = TokenId::from_bytes(token);
             let account = ObjectId::from_bytes(account);
-            // An earlier callback may have made the link to the provider already, and used up the
-            // password reset link that authorizes it.
+            // Skip the command if an earlier callback has made this link already. It would fail if
+            // that callback has used up the password reset token that authorizes it.
             if link.owner(&self.service.node.read()?)? != Some(account) {
                 let principal = Principal::Token { id, account };
                 self.propose_link(caller, principal, Step::Link(link.clone()))
@@ -228,16 +231,16 @@ impl Providers<'_> {
         if !attempt.logs_in {
             return Ok(Outcome::Linked);
         }
-        let identity_claim = ProviderIdentity {
+        let asserted = ProviderIdentity {
             secret: provider.secret()?.id,
             link,
-            login,
+            login: provider_login,
             is_fresh: attempt.is_fresh(),
         };
-        let outcome =
-            self.service
-                .factors()
-                .begin_by_provider(caller, &account, identity_claim, browser);
+        let outcome = self
+            .service
+            .factors()
+            .begin_by_provider(caller, &account, asserted, browser);
         Ok(Outcome::Verified(outcome.await?))
     }
 
@@ -256,6 +259,7 @@ impl Providers<'_> {
         Login::new(self.service.random_bytes(), now_ms, is_fresh)
     }
 
+    /// Encrypts an attempt for the browser, and builds the URL of the provider's login page.
     async fn redirect_to_provider(
         self,
         provider: &Provider,
@@ -293,8 +297,9 @@ impl Providers<'_> {
         let metadata = &self.documents(Source::Provider(provider)).await?.metadata;
         let code = Login::code(settings, metadata, query)?;
         let credential = provider.secret()?.credential.as_ref();
-        let encrypted = credential.ok_or(Error::Unknown)?;
-        let secret = self.issuer()?.decrypt(SECRET, &encrypted.verifier);
+        // For a provider's client secret, `verifier` holds the encrypted secret, not a hash.
+        let encrypted = &credential.ok_or(Error::Unknown)?.verifier;
+        let secret = self.issuer()?.decrypt(SECRET, encrypted);
         let Some(secret) = secret
             .as_ref()
             .and_then(|secret| std::str::from_utf8(secret).ok())
@@ -309,6 +314,7 @@ impl Providers<'_> {
         let (status, answer) = remote.send(request).await?;
         let tokens = Tokens::parse(status, &answer)?;
         let mut claims = if settings.preset == Preset::Github {
+            // GitHub issues no ID token, so the claims come from its API.
             let mut answers = Vec::new();
             for request in github::requests(settings, &tokens) {
                 answers.push(remote.get(request).await?);

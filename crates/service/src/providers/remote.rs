@@ -45,18 +45,14 @@ pub(super) enum Source<'a> {
     Client(&'a DirectoryObject),
 }
 
-/// Id of a service account, and whether it is used as a client rather than as a provider. An
-/// account from before feature level 14 can be both.
-type CacheKey = (ObjectId, bool);
+/// A service account in one of its two uses. An account from before feature level 14 can have both.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum CacheKey {
+    Provider(ObjectId),
+    Client(ObjectId),
+}
 
 impl Source<'_> {
-    fn account(&self) -> &DirectoryObject {
-        match self {
-            Self::Provider(provider) => &provider.account,
-            Self::Client(client) => client,
-        }
-    }
-
     fn configuration(self) -> Configuration {
         match self {
             Self::Provider(provider) => Configuration::Settings(provider.account.version),
@@ -67,7 +63,10 @@ impl Source<'_> {
     }
 
     fn key(self) -> CacheKey {
-        (self.account().id, matches!(self, Self::Client(_)))
+        match self {
+            Self::Provider(provider) => CacheKey::Provider(provider.account.id),
+            Self::Client(client) => CacheKey::Client(client.id),
+        }
     }
 }
 
@@ -114,15 +113,17 @@ impl Cached {
         } else {
             REFRESH_MS
         };
-        match &self.documents {
-            Some((documents, at)) if now < at.after(age_max_ms) => Some(Ok(Arc::clone(documents))),
-            Some(_) | None if self.is_withdrawn => {
-                failure_within(FAILURE_MS).map(|(why, _)| invalid(why))
-            }
-            Some(_) | None => {
-                failure_within(FAILURE_MS).map(|(why, _)| Err(Error::Unreachable(why.clone())))
-            }
+        if let Some((documents, fetched_at)) = &self.documents
+            && now < fetched_at.after(age_max_ms)
+        {
+            return Some(Ok(Arc::clone(documents)));
         }
+        // There are no usable documents. Repeat the last error for a while, and then fetch again.
+        let (why, _) = failure_within(FAILURE_MS)?;
+        if self.is_withdrawn {
+            return Some(invalid(why));
+        }
+        Some(Err(Error::Unreachable(why.clone())))
     }
 }
 
@@ -143,7 +144,8 @@ impl Remote {
         }
     }
 
-    /// Fetches a provider's documents, and keeps no copy.
+    /// Fetches a provider's documents, and keeps no copy. Sends no request for GitHub, which
+    /// publishes none, or if the keys are stored in the settings.
     pub(super) async fn fetch(&self, settings: &Settings) -> Result<Documents, Error> {
         if settings.preset == Preset::Github {
             return Ok(Documents {
@@ -195,6 +197,8 @@ impl Remote {
         Ok((answer.status.as_u16(), Zeroizing::new(body)))
     }
 
+    /// Sends a request: a POST if it has a form, and otherwise a GET. Fails only if no response
+    /// arrives; the caller must check status and body.
     async fn answer(&self, request: &Request) -> Result<Answer, Error> {
         // GitHub refuses requests without a user agent.
         let mut head = http::Request::get(&request.url)
@@ -213,6 +217,7 @@ impl Remote {
         answer.map_err(|why| Error::Unreachable(failure(&request.url, &why)))
     }
 
+    /// A copy of the cache entry, or an empty entry if there is none for the present configuration.
     fn cached(&self, source: Source<'_>) -> Cached {
         let configuration = Some(source.configuration());
         match self.cache.lock().get(&source.key()) {
@@ -255,25 +260,27 @@ impl Providers<'_> {
             result => return Ok(result?),
         }
         let remote = &self.service.providers;
-        let id = source.key();
-        let entry = remote.fetching.entry(id);
+        let entry = remote.fetching.entry(source.key());
         let _guard = entry.acquire().await;
         let mut cached = remote.cached(source);
         let now = self.service.clock.now();
         let is_paused = matches!(cached.refetched, Some(at) if now < at.after(REFETCH_PAUSE_MS));
         let documents = if is_paused {
+            // Try the cache again: another request may have fetched new keys while this one waited.
             let (documents, _) = cached.documents.ok_or(ProtocolError::UnknownKey)?;
             documents
         } else {
             // Record the attempt before fetching, because the client can cancel the request during
             // the fetch.
             cached.refetched = Some(now);
-            remote.cache.lock().insert(id, cached.clone());
+            remote.cache.lock().insert(source.key(), cached.clone());
             self.refresh(source, cached).await?
         };
         Ok(verify(&documents.keys)?)
     }
 
+    /// Fetches the documents, and caches the result. The caller must hold the source's lock in
+    /// [`Remote::fetching`].
     async fn refresh(
         self,
         source: Source<'_>,
@@ -285,6 +292,7 @@ impl Providers<'_> {
             Source::Client(client) => remote.fetch_keys(client.text(CLIENT_KEYS_ADDRESS)).await,
         };
         let fetched = fetched.map(Arc::new);
+        // A client that publishes no keys has withdrawn the old ones, so they stop working at once.
         cached.is_withdrawn = matches!(
             (source, &fetched),
             (Source::Client(_), Err(Error::Protocol(_)))

@@ -94,10 +94,14 @@ impl Providers<'_> {
         Ok(AtRevision::read_from(&view, statuses)?)
     }
 
-    /// Adds a provider, or replaces all settings of the one with this name. An empty `secret` keeps
-    /// the stored one. A new issuer must be reachable before anything is stored. If `permissions`
-    /// is `None`, the stored permissions are kept, and the given quirks (workarounds for a
-    /// provider's deviations from the standard) are added to the stored ones.
+    /// Adds a provider, or replaces all settings of the one with this name. A new issuer must be
+    /// reachable before anything is stored. An empty `secret` keeps the stored one.
+    ///
+    /// `permissions` also decides what happens to the quirks (workarounds for a provider's
+    /// deviations from the standard):
+    ///
+    /// - `Some`: it replaces the stored permissions, and the given quirks replace the stored ones.
+    /// - `None`: the stored permissions stay, and the given quirks are added to the stored ones.
     pub async fn save(
         self,
         caller: &Caller,
@@ -139,18 +143,11 @@ impl Providers<'_> {
             stored.secret.is_some() && stored.settings.issuer == settings.issuer
         });
         check_secret(&settings, secret, has_secret)?;
-        // Contact the provider only if a setting changes that decides what is fetched.
-        let endpoint_settings = |settings: &Settings| {
-            (
-                settings.issuer.clone(),
-                settings.preset,
-                settings.client_id.is_empty(),
-                settings.keys.is_empty(),
-            )
-        };
-        if stored.as_ref().is_none_or(|stored| {
-            endpoint_settings(&stored.settings) != endpoint_settings(&settings)
-        }) {
+        let needs_fetch = stored
+            .as_ref()
+            .is_none_or(|stored| changes_fetch(&stored.settings, &settings));
+        if needs_fetch {
+            // Only proves that the provider is reachable; the documents are discarded.
             service.providers.fetch(&settings).await?;
         }
         // Store the settings in the provider's service account. The secret takes a second command.
@@ -167,6 +164,7 @@ impl Providers<'_> {
         };
         let saved = saved.await?;
         if !secret.is_empty() {
+            // The secret is stored in a token of the service account. It needs only a new id.
             let (token_id, _) = service.tokens().generate();
             let step = Step::SetSecret {
                 provider: saved.value.object.id,
@@ -191,6 +189,7 @@ impl Providers<'_> {
         self.service.providers.fetch(settings).await.map(drop)
     }
 
+    /// Whether a provider is in use, or else the first reason why it is not.
     pub(super) fn state(self, provider: &Provider) -> State {
         if !self.service.passwords().may_log_in(&provider.account) {
             State::Disabled
@@ -256,6 +255,14 @@ pub fn check_settings(settings: &Settings) -> Result<(), Error> {
     Ok(settings.check()?)
 }
 
+/// Whether a setting changes that decides what is fetched from the provider.
+fn changes_fetch(old: &Settings, new: &Settings) -> bool {
+    old.issuer != new.issuer
+        || old.preset != new.preset
+        || old.client_id.is_empty() != new.client_id.is_empty()
+        || old.keys.is_empty() != new.keys.is_empty()
+}
+
 /// Validates a client secret. The error never contains the secret.
 fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<(), Error> {
     let has_client_id = !settings.client_id.is_empty();
@@ -313,7 +320,7 @@ fn permission_edits(
     Ok(edits)
 }
 
-/// The edits that store all settings.
+/// The edits that store all settings except the quirks, which [`Providers::save`] adds.
 fn settings_edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
     // The name is a segment of the redirect URI.
     let name = &settings.name;

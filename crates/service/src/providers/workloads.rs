@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Provider, Providers, State, remote::Source};
 use crate::{GrantError, Issuer};
 
-/// A value of a service's attribute `workload`, with its provider.
+/// A value of a service's attribute `workload`, which has the form `PROVIDER:SUBJECT`.
 struct Workload<'a> {
     provider: Provider,
     subject: &'a str,
@@ -32,13 +32,15 @@ impl Workload<'_> {
 }
 
 impl Providers<'_> {
-    /// Verifies the token of a workload. Returns the id of the credential.
+    /// Verifies the token of a workload. Returns the id of the credential. `issuer` is Quorid's
+    /// own, not that of the token.
     pub(crate) async fn verify_workload(
         self,
         issuer: &Issuer,
         service: &DirectoryObject,
         token: &WorkloadToken<'_>,
     ) -> Result<String, GrantError> {
+        // The error if no workload matches. Otherwise that of the last match replaces it.
         let mut refusal = OauthError::new(
             OauthErrorCode::InvalidClient,
             "The client has no workload with the iss and sub of this token, or its identity provider is disabled.",
@@ -74,7 +76,7 @@ impl Providers<'_> {
         Ok(workload.map(|workload| workload.provider.account.expires()))
     }
 
-    /// The workloads of a service whose providers are in use.
+    /// The workloads of a service whose providers exist, and are neither disabled nor invalid.
     fn workloads<'a>(
         self,
         view: &ReadView,

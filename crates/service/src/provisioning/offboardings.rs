@@ -23,9 +23,9 @@ use crate::{Caller, ServiceError};
 
 /// Maximum number of departures that one request examines.
 const EXAMINED_MAX: usize = 2_000;
-/// Number of departures that one step examines.
+/// Number of departures that are examined before other searches get a turn.
 const STEP_DEPARTURES: usize = 20;
-/// Number of checklists that one step reads.
+/// Number of checklists that are read before other searches get a turn.
 const STEP_ROWS: usize = 1_000;
 
 /// A position in the list: the time at which a user left, and the user.
@@ -46,7 +46,7 @@ pub(crate) struct KnownDepartures(Mutex<Departures>);
 
 #[derive(Default)]
 struct Departures {
-    /// `None` until the checklists have been read.
+    /// Revision up to which `times` is current; `None` until the checklists have been read.
     revision: Option<Revision>,
     /// The versions of the services and targets against which the departures were examined.
     versions: Vec<(ObjectId, Revision)>,
@@ -86,8 +86,8 @@ impl Departures {
 }
 
 impl Deliveries<'_> {
-    /// Returns up to `limit` offboardings with open tasks that follow a position. No app is
-    /// contacted. A page may be short even if more follow.
+    /// Returns up to `limit` offboardings with open tasks, going back in time from `cursor`. No app
+    /// is contacted. A page may be short even if more follow.
     pub async fn open_offboardings(
         self,
         caller: &Caller,
@@ -97,7 +97,8 @@ impl Deliveries<'_> {
         self.authorize_status(caller).await?;
         let mut cache = self.service.departures.0.lock().await;
         self.catch_up(caller, &mut cache).await?;
-        // The versions are read first, so that the next request notices a change in between.
+        // Read the versions before the apps and statuses. If an app changes in between, the stored
+        // versions are outdated, and the next request examines all departures again.
         cache.set_versions(self.versions()?);
         let apps_for_everybody = apps_open_to_everybody(&self.service.node.read()?)?;
         let mut page = Offboardings::default();
@@ -111,6 +112,7 @@ impl Deliveries<'_> {
             match self.status_with_open_tasks(user, &apps_for_everybody)? {
                 Some(status) => page.open.push((user, status)),
                 None => {
+                    // Complete: skip it until the user or an app changes.
                     cache.candidates.remove(&departure);
                 }
             }
@@ -144,7 +146,8 @@ impl Deliveries<'_> {
         Ok((status.open_tasks() > 0).then_some(status))
     }
 
-    /// The versions of everything whose change can give tasks to many users at once.
+    /// The versions of everything whose change can give tasks to many users at once: the apps and
+    /// the targets. The list is only compared with an earlier one, so an id may repeat.
     fn versions(self) -> Result<Vec<(ObjectId, Revision)>, ServiceError> {
         let view = self.service.node.read()?;
         let mut versions: Vec<_> = apps(&view)?
@@ -158,22 +161,24 @@ impl Deliveries<'_> {
         Ok(versions)
     }
 
-    /// Applies the changes since the last request, or else reads all checklists.
+    /// Brings the cached departures up to date. Reads only the users who have changed since the
+    /// last request, or all checklists on the first request and after too many changes.
     async fn catch_up(self, caller: &Caller, cache: &mut Departures) -> Result<(), ServiceError> {
-        // The next request applies the changes that are made meanwhile.
+        // Take the revision before the checklists are read, so that the next request covers the
+        // changes that are made meanwhile.
         let view = self.service.node.read()?;
         let revision = view.revision()?;
         let touched = cache.revision.and_then(|last| view.touched_after(last));
         drop(view);
         match touched {
-            Some(users) => self.read_departures_of(caller, users, cache).await?,
-            None => *cache = self.read_departures(caller).await?,
+            Some(users) => self.update_departures(caller, users, cache).await?,
+            None => *cache = self.read_all_departures(caller).await?,
         }
         cache.revision = Some(revision);
         Ok(())
     }
 
-    async fn read_departures_of(
+    async fn update_departures(
         self,
         caller: &Caller,
         users: BTreeSet<ObjectId>,
@@ -189,7 +194,7 @@ impl Deliveries<'_> {
         Ok(())
     }
 
-    async fn read_departures(self, caller: &Caller) -> Result<Departures, ServiceError> {
+    async fn read_all_departures(self, caller: &Caller) -> Result<Departures, ServiceError> {
         let mut departures = Departures::default();
         let mut after = None;
         loop {

@@ -5,6 +5,8 @@
 //! *namesake* is an active account at the target that has a local user's name or email address, but
 //! that Quorid does not manage.
 
+use std::str::FromStr;
+
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
     provisioning::{CopyState, DesiredState, Protocol, Step},
@@ -15,10 +17,10 @@ use quorid_storage::Fault;
 use super::{Backlog, Deliveries, Error, TargetView, no_target};
 use crate::{AtRevision, Caller};
 
-/// Number of objects or changes in one step.
-const STEP_SIZE: usize = 64;
-/// Maximum number of steps for one page.
-const STEPS_MAX: usize = 200;
+/// Number of objects that are compared before other searches get a turn.
+const BATCH_SIZE: usize = 64;
+/// Maximum number of batches for one page.
+const BATCHES_MAX: usize = 200;
 /// Soft limit of the intentions on one page.
 const PAGE_SIZE: usize = 100;
 
@@ -56,20 +58,26 @@ impl Deliveries<'_> {
     ) -> Result<AtRevision<Preview>, Error> {
         let (_, id) = self.find(caller, app, protocol).await?;
         let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
-        let invalid = || Error::Invalid("the page token does not belong to this list".to_owned());
-        let after = Some(after).filter(|after| !after.is_empty());
         let preview = match protocol {
             Protocol::Scim => {
-                let after = after.map(str::parse).transpose().map_err(|_| invalid())?;
+                let after = parse_page_token(after)?;
                 view.preview_scim(caller, after, lists_namesakes).await?
             }
             Protocol::Webhook if lists_namesakes => Preview::default(),
-            Protocol::Webhook => {
-                view.preview_webhooks(after.map(str::parse).transpose().map_err(|_| invalid())?)?
-            }
+            Protocol::Webhook => view.preview_webhooks(parse_page_token(after)?)?,
         };
         Ok(AtRevision::read_from(&view.view, preview)?)
     }
+}
+
+/// Parses [`Preview::next`]: an object id for a SCIM target, and a revision for webhooks. `None`
+/// for an empty token, which asks for the first page.
+fn parse_page_token<T: FromStr>(token: &str) -> Result<Option<T>, Error> {
+    if token.is_empty() {
+        return Ok(None);
+    }
+    let invalid = |_| Error::Invalid("the page token does not belong to this list".to_owned());
+    token.parse().map(Some).map_err(invalid)
 }
 
 impl TargetView {
@@ -80,11 +88,11 @@ impl TargetView {
         lists_namesakes: bool,
     ) -> Result<Preview, Fault> {
         let mut preview = Preview::default();
-        for _ in 0..STEPS_MAX {
+        for _ in 0..BATCHES_MAX {
             turn(&SEARCHES, caller.source()).await;
             // Namesakes are recorded in copies, so objects without a copy have none.
             let includes_uncopied = !lists_namesakes;
-            let ids = self.objects(includes_uncopied, after, STEP_SIZE)?;
+            let ids = self.objects(includes_uncopied, after, BATCH_SIZE)?;
             after = ids.last().copied();
             preview.intentions.extend(if lists_namesakes {
                 self.namesakes(&ids)?
@@ -135,22 +143,23 @@ impl TargetView {
 
     /// The [`Intention::action`] of a step; `None` if it would send nothing.
     fn action(&self, step: &Step) -> Option<&'static str> {
-        // `copy` is `Some` only if the object exists at the target.
-        let copy = step.copy.as_ref().filter(|copy| !copy.id.is_empty());
-        // `?` returns `None` if the target has nothing to delete or deactivate.
-        Some(match step.desired_state {
-            DesiredState::Purged if self.app.is_set(SCIM_DELETES) => copy.map(|_| "delete")?,
-            DesiredState::Purged => copy
-                .filter(|copy| !copy.is_group && copy.state != CopyState::Inactive)
-                .map(|_| "deactivate")?,
-            DesiredState::Unmanaged => return None,
-            _ if step.is_confirmed() => return None,
-            DesiredState::User(_) => copy.map_or("create", |_| "update"),
-            DesiredState::Group(_) => copy.map_or("create_group", |_| "update_group"),
-            DesiredState::Inactive { .. } => "deactivate",
-            DesiredState::Member(..) => "add_member",
-            DesiredState::NoMember => "remove_member",
-        })
+        // The copy, if the object exists at the target: only then has the target given it an id.
+        let existing = step.copy.as_ref().filter(|copy| !copy.id.is_empty());
+        match step.desired_state {
+            DesiredState::Purged if self.app.is_set(SCIM_DELETES) => existing.map(|_| "delete"),
+            DesiredState::Purged => existing
+                .is_some_and(|copy| !copy.is_group && copy.state != CopyState::Inactive)
+                .then_some("deactivate"),
+            DesiredState::Unmanaged => None,
+            _ if step.is_confirmed() => None,
+            DesiredState::User(_) if existing.is_some() => Some("update"),
+            DesiredState::User(_) => Some("create"),
+            DesiredState::Group(_) if existing.is_some() => Some("update_group"),
+            DesiredState::Group(_) => Some("create_group"),
+            DesiredState::Inactive { .. } => Some("deactivate"),
+            DesiredState::Member(..) => Some("add_member"),
+            DesiredState::NoMember => Some("remove_member"),
+        }
     }
 
     fn preview_webhooks(&self, after: Option<u64>) -> Result<Preview, Fault> {
@@ -170,6 +179,7 @@ impl TargetView {
                 }
             }
         }
+        // `detail` is the revision, so the next page continues after the last one.
         let next = intentions
             .last()
             .map(|intention| intention.detail.clone())

@@ -19,7 +19,7 @@ use quorid_directory::{
     app::is_behind_proxy,
     is_app,
     provisioning::{
-        Checklist, CopyState, Deprovisioning, DoneMark, Line, Pause, Protocol, Recheck, Step,
+        Checklist, CopyState, Deprovisioning, DoneMark, Line, Pause, Plan, Protocol, Recheck, Step,
         has_left,
     },
 };
@@ -134,6 +134,15 @@ impl DeprovisioningStatus {
         let open = lines.filter(|line| line.tick.is_none() && line.answer.obstacle().is_some());
         open.count()
     }
+
+    /// The apps with a SCIM target whose answer is selected.
+    fn scim_apps(&self, is_selected: impl Fn(&Answer) -> bool) -> Vec<ObjectId> {
+        self.confirmations
+            .iter()
+            .filter(|line| line.protocol == Some(Protocol::Scim) && is_selected(&line.answer))
+            .map(|line| line.app_id)
+            .collect()
+    }
 }
 
 impl Confirmation {
@@ -165,29 +174,24 @@ impl Deliveries<'_> {
         caller: &Caller,
         account: &ObjectSelector,
         wait: Duration,
-        mut asks_anew: bool,
+        asks_anew: bool,
     ) -> Result<AtRevision<DeprovisioningStatus>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.authorize_status(caller).await?;
         let deadline = Instant::now() + wait.min(WAIT_MAX);
+        if asks_anew {
+            let (account, status, _) = self.read_deprovisioning_status(account)?;
+            let apps = status.value.scim_apps(|_| true);
+            self.query_targets(account.id, apps).await?;
+        }
         // Query the SCIM targets that have not been asked, and poll until no answer is pending or
         // the deadline passes.
         let (mut status, checklist) = loop {
             let (account, status, checklist) = self.read_deprovisioning_status(account)?;
-            let lines = status.value.confirmations.iter();
-            let unasked = lines.filter(|line| {
-                line.protocol == Some(Protocol::Scim)
-                    && (asks_anew || matches!(line.answer, Answer::Unasked { .. }))
-            });
-            let apps: Vec<_> = unasked.map(|line| line.app_id).collect();
-            let query_result = self.query_targets(account.id, apps).await;
-            // `asks_anew` applies to the first round only. Its query must succeed, and `status` has
-            // the answers from before it, so read again.
-            if std::mem::take(&mut asks_anew) {
-                query_result?;
-                continue;
-            }
-            // Otherwise ignore `query_result`: without a leader, the line just stays pending.
+            let is_unasked = |answer: &Answer| matches!(answer, Answer::Unasked { .. });
+            let apps = status.value.scim_apps(is_unasked);
+            // Ignore a failure: without a leader, the line just stays pending.
+            let _ = self.query_targets(account.id, apps).await;
             let remaining = deadline.saturating_duration_since(Instant::now());
             let lines = &status.value.confirmations;
             if remaining.is_zero() || !lines.iter().any(Confirmation::is_pending) {
@@ -273,15 +277,17 @@ impl Deliveries<'_> {
         account: &ObjectSelector,
     ) -> Result<(DirectoryObject, AtRevision<DeprovisioningStatus>, Checklist), ServiceError> {
         let view = self.service.node.read()?;
-        let (account, deleted) = find_account(&view, account)?;
-        let membership_changes = view.mentions(&account.id, None, 1)?;
+        let (account, deleted_at) = find_account(&view, account)?;
+        // At most one: the latest change of a group that the account joined or left, or its
+        // deletion.
+        let last_mention = view.mentions(&account.id, None, 1)?;
         // The revision that the apps must confirm: the deletion or last change of the account, or
         // the last change of its memberships if that is later.
-        let revision = membership_changes
+        let revision = last_mention
             .into_iter()
-            .fold(deleted.unwrap_or(account.version), Revision::max);
+            .fold(deleted_at.unwrap_or(account.version), Revision::max);
         let has_left = account.kind == ObjectKind::User
-            && (deleted.is_some() || has_left(&account, self.service.clock.now()));
+            && (deleted_at.is_some() || has_left(&account, self.service.clock.now()));
         let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
         // The user may have left before there were checklists.
         if has_left && checklist.departure.is_none() {
@@ -299,6 +305,7 @@ impl Deliveries<'_> {
             };
             if let Some(answer) = answer {
                 let app = &target.app;
+                // Only the line of a user who has left can be marked as done.
                 let line = if has_left {
                     checklist.line(&app.id)
                 } else {
@@ -350,6 +357,7 @@ impl Deliveries<'_> {
     }
 }
 
+/// All objects with a redirect URI, in the order of their ids.
 pub(super) fn apps(view: &ReadView) -> Result<Vec<DirectoryObject>, Fault> {
     let holders = view.holders_with_prefix(REDIRECT_URI, "", usize::MAX)?;
     let ids: BTreeSet<_> = holders.into_iter().collect();
@@ -378,6 +386,7 @@ fn had_access(
         || (existed_at_departure(checklist, app) && open_to(view, app)? == OpenTo::Everybody))
 }
 
+/// Whether the app was created before the user left. True if no departure is recorded.
 fn existed_at_departure(checklist: &Checklist, app: &DirectoryObject) -> bool {
     let departure = checklist.departure;
     departure.is_none_or(|departure| app.created.time <= departure.time)
@@ -416,6 +425,8 @@ fn find_account(
     }
 }
 
+/// Builds a line of the status. `line` is the app's entry in the stored checklist. Its mark as done
+/// is shown only while the answer leaves the task open.
 fn confirmation(
     view: &ReadView,
     app: &DirectoryObject,
@@ -443,6 +454,12 @@ fn confirmation(
         answer,
         tick,
     })
+}
+
+/// The error of the last request for a step; `None` if there was none.
+fn step_error(step: &Step) -> Option<String> {
+    let error = &step.copy.as_ref()?.error;
+    (!error.is_empty()).then(|| error.clone())
 }
 
 impl TargetView {
@@ -476,17 +493,16 @@ impl TargetView {
         had_access: bool,
     ) -> Result<Option<Answer>, Fault> {
         let plan = self.scope()?.plan(&account.id)?;
-        let progress = &self.target.progress;
-        // A plan has a step for the account, and one for each of its memberships.
-        // `is_for_checklist` means that the user has left and was never sent to the target. Such a
-        // plan matters only if the target must give *evidence*: a response after `evidence_after`
-        // that shows that the user has no active account there.
-        let is_needless = plan.is_for_checklist && plan.evidence_after.is_none();
+        // A plan has a step for the account, and one for each of its memberships. If the user has
+        // left and was never sent to the target, the plan matters only if the target must give
+        // *evidence*: a response after `evidence_after` that shows no active account there.
+        let was_never_sent = plan.is_for_checklist;
+        let is_needless = was_never_sent && plan.evidence_after.is_none();
         let account_step = if is_needless { None } else { plan.own_step() };
         let Some(account_step) = account_step else {
             // Until the target's accounts have been listed, it may have an account for any user.
             let may_have_unknown_account =
-                progress.last_listing.is_none() && account.kind == ObjectKind::User;
+                self.target.progress.last_listing.is_none() && account.kind == ObjectKind::User;
             return may_have_unknown_account
                 .then(|| self.unconfirmed_answer(None))
                 .transpose();
@@ -495,65 +511,86 @@ impl TargetView {
         if self.target.pause == Some(Pause::Restored) {
             return self.unconfirmed_answer(None).map(Some);
         }
-        let error_of =
-            |step: &Step| Some(step.copy.as_ref()?.error.clone()).filter(|error| !error.is_empty());
-        if plan.lacks_evidence() && self.stopped().is_none() {
-            // The line is `Unasked`, which triggers a query, unless the sender is about to contact
-            // the target about this user anyway.
-            let is_idle = account_step.copy.as_ref().is_none_or(|copy| {
-                copy.state == CopyState::Inactive && copy.retry_at.is_none_or(|due| due > self.now)
-            });
-            // The sender queries the target anyway once its cursor reaches the user's departure.
-            let is_departure_unsent = checklist
-                .departure
-                .is_some_and(|departure| departure.revision > progress.cursor);
-            if is_idle && (!is_departure_unsent || self.status(0)?.state != State::Current) {
-                let is_unrelated = plan.is_for_checklist && !had_access;
-                return Ok(Some(Answer::Unasked { is_unrelated }));
-            }
+        if plan.lacks_evidence() && self.needs_query(account_step, checklist)? {
+            let is_unrelated = was_never_sent && !had_access;
+            return Ok(Some(Answer::Unasked { is_unrelated }));
         }
-        if plan.lacks_evidence() || !account_step.is_confirmed() {
-            return self
-                .unconfirmed_answer(plan.steps.iter().find_map(error_of))
-                .map(Some);
+        let answer = if plan.lacks_evidence() || !account_step.is_confirmed() {
+            self.unconfirmed_answer(plan.steps.iter().find_map(step_error))?
+        } else {
+            self.confirmed_account_answer(&plan, account_step, had_access)?
+        };
+        Ok(Some(answer))
+    }
+
+    /// Whether this SCIM target must be queried for the evidence that is missing. It need not be if
+    /// it is stopped, or if its sender is about to contact it about this user anyway.
+    fn needs_query(&self, account_step: &Step, checklist: &Checklist) -> Result<bool, Fault> {
+        if self.stopped().is_some() {
+            return Ok(false);
         }
-        // The account itself is confirmed, so only its memberships can still be unconfirmed.
+        let has_request_due = account_step.copy.as_ref().is_some_and(|copy| {
+            copy.state != CopyState::Inactive || copy.retry_at.is_some_and(|due| due <= self.now)
+        });
+        if has_request_due {
+            return Ok(false);
+        }
+        // The sender queries the target itself once its cursor reaches the user's departure. That
+        // is soon only if the target is up to date.
+        let is_departure_unsent = checklist
+            .departure
+            .is_some_and(|departure| departure.revision > self.target.progress.cursor);
+        let is_sent_soon = is_departure_unsent && self.status()?.state == State::Current;
+        Ok(!is_sent_soon)
+    }
+
+    /// The answer of this SCIM target once it has confirmed the step of the account itself. The
+    /// memberships, or other accounts of the user at the target, can still keep the line open.
+    fn confirmed_account_answer(
+        &self,
+        plan: &Plan,
+        account_step: &Step,
+        had_access: bool,
+    ) -> Result<Answer, Fault> {
         let is_deactivated = account_step.desired_state.copy_state() == CopyState::Inactive;
         let mut remark = String::new();
-        for step in plan.steps.iter().filter(|step| !step.is_confirmed()) {
-            match error_of(step) {
+        for membership in plan.steps.iter().filter(|step| !step.is_confirmed()) {
+            match step_error(membership) {
                 // A remaining membership gives a deactivated user no access.
                 Some(error) if is_deactivated => {
                     remark = format!("the user is inactive, but still in a group: {error}")
                 }
-                error => return self.unconfirmed_answer(error).map(Some),
+                error => return self.unconfirmed_answer(error),
             }
         }
         let copy = account_step
             .copy
             .as_ref()
             .expect("a confirmed step has a copy");
-        let deprovisioning = is_deactivated.then(|| copy.deprovisioning(plan.evidence_after));
         if copy.retry_at.is_some() {
             "an earlier request may still reach the app, so the status is checked again within a minute"
                 .clone_into(&mut remark);
         } else if is_deactivated && copy.id.is_empty() {
             "it has no active user with this name or email address".clone_into(&mut remark);
         }
-        Ok(Some(match deprovisioning {
-            None | Some(Deprovisioning::Confirmed) => Answer::Confirmed(remark),
-            Some(Deprovisioning::NoAccountFound) => Answer::NoAccountFound {
+        if !is_deactivated {
+            return Ok(Answer::Confirmed(remark));
+        }
+        Ok(match copy.deprovisioning(plan.evidence_after) {
+            Deprovisioning::Confirmed => Answer::Confirmed(remark),
+            Deprovisioning::NoAccountFound => Answer::NoAccountFound {
                 remark,
                 is_task: had_access,
             },
-            Some(Deprovisioning::Hidden) => Answer::Open(HIDDEN.to_owned()),
-            Some(Deprovisioning::Pending) => self.unconfirmed_answer(None)?,
-        }))
+            Deprovisioning::Hidden => Answer::Open(HIDDEN.to_owned()),
+            Deprovisioning::Pending => self.unconfirmed_answer(None)?,
+        })
     }
 
-    /// Explains why the target has not confirmed. `error` is that of the account itself.
+    /// Explains why the target has not confirmed. `error` is the last error of a step for the
+    /// account or one of its memberships.
     fn unconfirmed_answer(&self, error: Option<String>) -> Result<Answer, Fault> {
-        let status = self.status(0)?;
+        let status = self.status()?;
         Ok(match (status.state, error) {
             (state, _) if state.is_stopped() => Answer::Open(status.explanation()),
             (_, Some(error)) => Answer::Pending(error),

@@ -115,20 +115,23 @@ impl Deliveries<'_> {
                 work.last_query = work.last_query.max(target.recheck_revision);
             }
         }
-        if !work.targets.is_empty() {
-            // A new leader also checks its predecessor's last changes for urgent ones.
-            let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(URGENT_SCAN_MAX as u64)));
-            view.changes(seen, |revision, record| {
-                work.change_count += 1;
-                if let Some(change) = record.into_object().filter(is_urgent) {
-                    work.urgent.push((revision, change));
-                }
-                if work.change_count == URGENT_SCAN_MAX {
-                    work.seen = revision;
-                }
-                Ok(work.change_count < URGENT_SCAN_MAX)
-            })?;
+        if work.targets.is_empty() {
+            return Ok(work);
         }
+        // A new leader also checks its predecessor's last changes for urgent ones.
+        let after = seen.unwrap_or(Revision(revision.0.saturating_sub(URGENT_SCAN_MAX as u64)));
+        view.changes(after, |change_revision, record| {
+            work.change_count += 1;
+            if let Some(change) = record.into_object().filter(is_urgent) {
+                work.urgent.push((change_revision, change));
+            }
+            let reads_on = work.change_count < URGENT_SCAN_MAX;
+            if !reads_on {
+                // The next call continues here, instead of at the newest revision.
+                work.seen = change_revision;
+            }
+            Ok(reads_on)
+        })?;
         Ok(work)
     }
 
@@ -191,6 +194,8 @@ impl Deliveries<'_> {
         // The current secret is first, and the one that it has replaced follows.
         let expiries = [Time::NEVER, stored.secret_time.after(SECRET_OVERLAP_MS)];
         let secrets = stored.secrets.iter().zip(expiries);
+        // Stop at the first that cannot be decrypted, so that the old secret never passes for the
+        // current one.
         let secrets = secrets.map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
         let header = if stored.header.is_empty() {
             Some(Zeroizing::default())
@@ -282,9 +287,9 @@ impl TargetView {
 
     /// The work that each of these changes causes for a SCIM target.
     ///
-    /// If the changes are next in the backlog, `after` is the revision before them. It is used to
-    /// find nested groups whose membership has expired since: they still count as the app's groups
-    /// for these changes. It is `None` for urgent changes, which are sent out of order.
+    /// `after` is the revision before the changes if they are next in the backlog, and `None` for
+    /// urgent changes, which are sent out of order. A nested group whose membership has expired
+    /// since `after` still counts as one of the app's groups for these changes.
     pub fn consequences<'r>(
         &self,
         records: impl Iterator<Item = &'r ChangeRecord> + Clone,
@@ -305,7 +310,8 @@ impl TargetView {
     }
 
     /// The memberships of nested groups that expired after a revision, as pairs of group and
-    /// member. A membership inside such a group may have expired at the same time.
+    /// member. They matter because a membership inside such a group may have expired at the same
+    /// time, and the target must still be told of that.
     fn expired_subgroups(&self, after: Revision) -> Result<Vec<(ObjectId, ObjectId)>, Fault> {
         let mut expired = Vec::new();
         let mut searched = 0;
@@ -334,7 +340,9 @@ impl TargetView {
             pending.extend(step.next.map(|last| (group, Some(last))));
             for membership in step.members {
                 match membership.kind {
-                    ObjectKind::User => drop(users.insert(membership.member)),
+                    ObjectKind::User => {
+                        users.insert(membership.member);
+                    }
                     ObjectKind::Group if seen_groups.insert(membership.member) => {
                         pending.push((membership.member, None))
                     }

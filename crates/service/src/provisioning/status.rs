@@ -52,7 +52,7 @@ pub struct Status {
     pub accounts: u64,
     /// Number of items with an error.
     pub failed: u64,
-    /// Some of the failed items, if they were requested.
+    /// Some of the failed items. Only [`Deliveries::list`] sets it, if asked for one app.
     pub failed_items: Vec<FailedItem>,
 }
 
@@ -166,8 +166,10 @@ impl Deliveries<'_> {
             if app.is_some_and(|app| app != target_view.app.id) {
                 continue;
             }
-            let failed_max = if app.is_some() { FAILED_MAX } else { 0 };
-            let mut status = target_view.status(failed_max)?;
+            let mut status = target_view.status()?;
+            if app.is_some() {
+                status.failed_items = target_view.failed_items(FAILED_MAX)?;
+            }
             if let Ok(target) = self.decrypt_target(&target_view)? {
                 if let Some((secret, _)) = target.secrets.first() {
                     status.secret_fingerprint = secret_fingerprint(secret.as_bytes());
@@ -185,10 +187,8 @@ impl Deliveries<'_> {
     /// Lists all targets in this server's state, for its metrics.
     pub fn statuses(self) -> Result<Vec<Status>, ServiceError> {
         let views = self.views(&self.service.node.read()?)?;
-        Ok(views
-            .iter()
-            .map(|target| target.status(0))
-            .collect::<Result<_, _>>()?)
+        let statuses = views.iter().map(TargetView::status);
+        Ok(statuses.collect::<Result<_, _>>()?)
     }
 }
 
@@ -203,17 +203,18 @@ impl TargetView {
         }
     }
 
-    /// Returns the target's status, with up to `failed_max` failed items.
-    pub(super) fn status(&self, failed_max: usize) -> Result<Status, Fault> {
+    /// Returns the target's status, without the fingerprints and the failed items.
+    pub(super) fn status(&self) -> Result<Status, Fault> {
         let target = &self.target;
         let progress = &target.progress;
-        let mut oldest = progress.failing_since.unwrap_or(self.now);
-        // Read only the first change after the cursor, which is the oldest pending one.
+        let mut lag_start = progress.failing_since.unwrap_or(self.now);
+        // The lag begins with the failures or with the oldest pending change, whichever is earlier.
+        // That change is the first after the cursor, so `false` ends the scan there.
         self.view.changes(progress.cursor, |_, record| {
-            oldest = oldest.min(record.stamp().time);
+            lag_start = lag_start.min(record.stamp().time);
             Ok(false)
         })?;
-        let lag_ms = self.now.0.saturating_sub(oldest.0);
+        let lag_ms = self.now.0.saturating_sub(lag_start.0);
         let is_held = progress.pending_deactivations > progress.approved_deactivations
             || progress.pending_creations > progress.approved_creations;
         let state = match self.stopped() {
@@ -239,7 +240,7 @@ impl TargetView {
             progress: progress.clone(),
             accounts: target.active_users,
             failed: target.failed_copies,
-            failed_items: self.failed_items(failed_max)?,
+            failed_items: Vec::new(),
         })
     }
 
@@ -249,6 +250,7 @@ impl TargetView {
         if limit == 0 || self.target.failed_copies == 0 {
             return Ok(items);
         }
+        // An item can be scheduled for a retry without having failed, so check for an error.
         for (retry, item) in self.due(SCANNED_MAX)? {
             let mut copies = self
                 .view

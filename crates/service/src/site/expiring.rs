@@ -1,4 +1,5 @@
-//! Finds the certificates and secrets in the replicated state that will expire, and the admins.
+//! Finds the certificates and secrets in the replicated state that will expire, and the admins to
+//! warn about them.
 
 use quorid_directory::{
     AttributeValue, ClientAddress, CommonName, DirectoryObject, Expiring, HolderName, ObjectKind,
@@ -24,7 +25,9 @@ impl ClusterCertificates<'_> {
         for admin in certificates.admins {
             let name = admin.name;
             let revoked_until = view.revoked_until(&HolderName::Admin(name.clone()))?;
-            if revoked_until.is_none_or(|until| until < admin.issued) {
+            // A revocation covers the certificates that were issued up to its time.
+            let is_revoked = revoked_until.is_some_and(|until| admin.issued <= until);
+            if !is_revoked {
                 all.push(Expiring {
                     item: format!("the certificate of admin {name}"),
                     begins: admin.issued,
@@ -51,6 +54,7 @@ impl ClusterCertificates<'_> {
             all.push(Expiring {
                 item: format!("the SAML certificate {}", Certificate(key.public).id()),
                 begins: key.published,
+                // `not_after` is in seconds, and `Time` in ms.
                 expires: Time(details.not_after.max(0).cast_unsigned() * 1_000),
                 fix:
                     "quorid sso saml-key add; move the apps to the new key, and remove the old one"
@@ -61,11 +65,15 @@ impl ClusterCertificates<'_> {
             let mut secrets = view.tokens_at(&client.app.id, None)?;
             secrets.retain(|token| token.purpose == TokenPurpose::ClientSecret);
             // During a rotation, the older secret is meant to expire, so only the one that lasts
-            // longest counts. It is skipped if it never expires, or has expired already.
-            let last = secrets.into_iter().max_by_key(|secret| secret.end());
-            let Some(last) = last.filter(|last| last.expires > Some(self.service.time())) else {
+            // longest counts.
+            let Some(last) = secrets.into_iter().max_by_key(|secret| secret.end()) else {
                 continue;
             };
+            let now = self.service.time();
+            let will_expire = last.expires.is_some_and(|expires| expires > now);
+            if !will_expire {
+                continue;
+            }
             let app = view.object(&client.app.id)?;
             let name = app.as_ref().map_or("", DirectoryObject::username);
             all.push(Expiring {
@@ -98,7 +106,8 @@ impl ClusterCertificates<'_> {
         Ok(admins)
     }
 
-    /// Returns a reader of this server's state that sees everything.
+    /// Returns a reader of this server's state that sees everything, because it reads as a client
+    /// with an admin certificate.
     async fn reader(self) -> Result<Reader, ServiceError> {
         let mut caller = Caller::new(ClientAddress::server());
         caller.admin = Some(CommonName::from_certificate("server"));

@@ -33,7 +33,7 @@ impl DirectoryService {
         let now = self.clock.now();
         let mut effects = Vec::new();
         if view.has_sso()? {
-            effects.extend(role_holders(&view, now)?);
+            effects.extend(mfa_for_roles(&view, now)?);
         }
         effects.extend(password_only_tokens(&view, now)?);
         effects.extend(narrowed_flows(&view)?);
@@ -43,7 +43,7 @@ impl DirectoryService {
 }
 
 /// The users with a role who do not need MFA yet, but will after the upgrade.
-fn role_holders(view: &ReadView, now: Time) -> Result<Vec<String>, Fault> {
+fn mfa_for_roles(view: &ReadView, now: Time) -> Result<Vec<String>, Fault> {
     let mut effects = BTreeSet::new();
     for user in users_with_roles(view)? {
         if !user.may_log_in(now) || LoginRequirement::SecondFactor.applies_to(view, &user.id)? {
@@ -62,6 +62,7 @@ fn role_holders(view: &ReadView, now: Time) -> Result<Vec<String>, Fault> {
     Ok(effects.into_iter().collect())
 }
 
+/// The members, at any depth, of the groups that grant a role. A user can appear several times.
 fn users_with_roles(view: &ReadView) -> Result<Vec<DirectoryObject>, Fault> {
     let mut groups = Vec::new();
     for role in Role::ALL {
@@ -87,17 +88,19 @@ fn password_only_tokens(view: &ReadView, now: Time) -> Result<Vec<String>, Fault
     let mut effects = Vec::new();
     let mut cursor = None;
     loop {
+        // The same limit applies to the tokens that are returned and to those that are scanned.
         let (tokens, next) = view.tokens(cursor, PAGE_TOKENS, PAGE_TOKENS, |token| {
             token.purpose == TokenPurpose::Program && !token.is_expired(now)
         })?;
         for token in tokens {
-            // `upgraded` is the token as it would be after the upgrade. Only those that were
-            // created with a password alone are affected.
+            // `upgraded` is the token as the upgrade would store it; `None` if it stays as it is.
+            // Only those that were created with a password alone are affected.
             let upgraded = token.upgraded(view, now)?;
             if !upgraded.is_some_and(|token| token.is_password_only()) {
                 continue;
             }
             let has_role = !roles_of(view, &token.account)?.is_empty();
+            // With single sign-on, the upgrade makes MFA a requirement for every user with a role.
             let needs_mfa = (has_role && view.has_sso()?)
                 || LoginRequirement::SecondFactor.applies_to(view, &token.account)?;
             let effect = if needs_mfa {
@@ -176,6 +179,7 @@ fn unconfirmed_names(view: &ReadView, now: Time) -> Result<Vec<String>, Fault> {
                 NameCheck::Kept => "keeps",
                 NameCheck::Denied => "loses",
             };
+            // Report only users who have access to the app before the upgrade.
             if access::decide(view, &applicant, Target::Provisioning(app), now)?.is_ok() {
                 effects.insert(format!(
                     "{} has an unconfirmed username, and {effect} access to {}",

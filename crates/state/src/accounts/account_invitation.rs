@@ -39,6 +39,7 @@ pub(crate) const FAILED: StateTable = table(34, "invitations_failed", |batch, ke
     check_indexed(batch, InvitationStage::Failed, key, value)
 });
 
+/// The index of a stage. Accepted invitations (`Answered`) have none.
 fn index(stage: InvitationStage) -> Option<&'static StateTable> {
     match stage {
         InvitationStage::Waiting => Some(&WAITING),
@@ -60,6 +61,7 @@ impl ReadView {
     ) -> Result<Vec<AccountInvitation>, Fault> {
         let rows = self.rows();
         let after = after.map(|id| id.as_bytes().as_slice());
+        // Any one index may hold the whole page, so read `limit` ids from each, and merge them.
         let mut ids = Vec::new();
         for table in stages.iter().copied().filter_map(index) {
             let id = |key: &[u8], _: &[u8]| object_id(key);
@@ -74,6 +76,7 @@ impl ReadView {
     pub fn count_invitations(&self, stage: InvitationStage) -> Result<u64, Fault> {
         match index(stage) {
             Some(table) => self.rows().count(table),
+            // The accepted invitations are those that are in no index.
             None => {
                 let all = self.rows().count(&TABLE.raw)?;
                 Ok(all.saturating_sub(count_indexed(self.rows())?))
@@ -120,6 +123,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     ensure_valid(is_valid, why)
 }
 
+/// Checks that a row of the index for `stage` names an invitation in that stage.
 fn check_indexed(
     batch: &TableWriteBatch<'_>,
     stage: InvitationStage,
