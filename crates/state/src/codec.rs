@@ -50,7 +50,11 @@ pub(super) fn encode_as<M: prost::Message>(value: &impl ProtobufFieldCodec<M>) -
 }
 
 /// Implements [`ProtobufFieldCodec`] for each listed type, from one expression that encodes it and
-/// one that decodes it.
+/// one that decodes it. The first gets a reference to the value, and the second returns a `Result`:
+///
+/// ```text
+/// stored! { Time as u64: |time| time.0, |field| Ok(Self(field)); }
+/// ```
 macro_rules! stored {
     ($($Type:ty as $Field:ty: |$value:ident| $store:expr, |$field:ident| $load:expr;)*) => {$(
         impl ProtobufFieldCodec<$Field> for $Type {
@@ -76,6 +80,8 @@ macro_rules! stored_struct {
         impl ProtobufFieldCodec<proto::$Message> for $Type {
             fn store(&self) -> proto::$Message {
                 $(let $field = self.$field.store();)*
+                // Each field expands to `time_ms: time` if it is renamed, and otherwise to `time`.
+                // The pattern of `load` expands in the same way.
                 proto::$Message { $($($stored:)? $field),* }
             }
 
@@ -84,6 +90,7 @@ macro_rules! stored_struct {
             }
         }
 
+        // Only with `required as`: prost makes a field that is a message an `Option`.
         $($crate::codec::stored! {
             $Type as Option<proto::$Message>:
                 |value| Some(value.store()), |field| Self::load(field.ok_or_else(|| $crate::field::missing($what))?);
@@ -94,10 +101,17 @@ macro_rules! stored_struct {
 /// Implements [`ProtobufFieldCodec`] for an enum that is stored as a `oneof`. The fault for a
 /// missing one has the name after `required as`.
 ///
-/// Each row has a variant and its stored form, with the same names for the same fields.
-/// `in Message.field` names a message that consists of the `oneof` alone. Variants that need more
-/// than a row have ordinary match arms after `store` and `load`, where the `oneof` is called
-/// `Stored`.
+/// Each row has a variant and its stored form, with the same names for the same fields. A row is
+/// used in both directions: one side as a pattern, the other as an expression.
+///
+/// ```text
+/// Lock { account, until } => Lock(proto::Lock { account_id: account, until_ms: until }),
+/// ```
+///
+/// - `in Message.field` names a message that consists of the `oneof` alone. The enum can then also
+///   be stored as that message.
+/// - Variants that need more than a row have ordinary match arms after `store` and `load`, where
+///   the `oneof` is called `Stored`.
 macro_rules! stored_oneof {
     ($Type:ty as $module:ident::$Oneof:ident $(in $Message:ident.$oneof:ident)?, required as $what:literal {
         $($Variant:ident $(($value:ident))? $({ $($field:ident),* })? => $Stored:ident($($form:tt)*),)*
@@ -126,6 +140,7 @@ macro_rules! stored_oneof {
             }
         }
 
+        // Only with `in Message.field`. A missing message is reported as a missing `oneof`.
         $($crate::codec::stored! {
             $Type as proto::$Message: |value| proto::$Message { $oneof: value.store() }, |field| Self::load(field.$oneof);
             $Type as Option<proto::$Message>: |value| Some(value.store()), |field| Self::load(field.unwrap_or_default());
@@ -136,8 +151,15 @@ macro_rules! stored_oneof {
 /// Implements [`ProtobufFieldCodec`] for an enum whose variants differ from those of its protobuf
 /// enum.
 ///
-/// Each row has a stored value and the variant that it stands for. `$operation` names the fault for
-/// an unknown number. With `required as "name"`, `Unspecified` is a missing field of this name.
+/// Each row has the protobuf value first and the Rust variant second, unlike in `stored_oneof!`:
+///
+/// ```text
+/// Totp => SecondFactor(SecondFactorKind::Totp),
+/// ```
+///
+/// `$operation` is a constant that says what was being read, for the fault about an unknown number.
+/// With `required as`, `Unspecified` is a missing field of the given name. Otherwise it needs a
+/// row.
 macro_rules! stored_variants {
     ($Type:ty as $ProtoEnum:ident, $operation:ident $(, required as $what:literal)? {
         $($Stored:ident => $Variant:ident $(($($fields:tt)*))?,)*
@@ -217,8 +239,10 @@ stored! {
 /// Implements [`ProtobufFieldCodec`] for enums without fields that are stored as protobuf enums
 /// with the same values.
 ///
-/// `Value(Stored)` names a value that has another name in the protobuf enum.
+/// `User(Person)` names a value that is `User` in Rust and `Person` in the protobuf enum. The text
+/// before the colon names the enum in faults.
 macro_rules! stored_enum {
+    // The two internal `@stored` rules pick the protobuf name of a value.
     (@stored $Enum:ident $Value:ident) => { $Enum::$Value };
     (@stored $Enum:ident $Value:ident $Stored:ident) => { $Enum::$Stored };
     ($($Type:ident as $ProtoEnum:ty, $what:literal: $($Value:ident $(($Stored:ident))?)*;)*) => {$(

@@ -3,7 +3,8 @@
 //! and bytes.
 //!
 //! **Invariant:** `storage` knows bytes and their order, not their meaning. One list, `TABLES`,
-//! defines the name of each table, whether the digest covers it, and how its rows are checked.
+//! defines the name of each table, how its rows are checked, and whether it is part of the digest:
+//! the hash of the replicated state, which servers compare.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -200,6 +201,8 @@ impl DirectoryStore {
         let view = self.store.view()?;
         let schema = schema::as_of(&*view, self.schema())?;
         let (cached_view, group_cache) = &mut *self.group_cache.lock();
+        // A different view gets an empty group cache. The `Weak` does not keep the old transaction
+        // open, but does keep its address from being reused, so comparing addresses is safe.
         if cached_view.as_ptr() != Arc::as_ptr(&view) {
             *cached_view = Arc::downgrade(&view);
             *group_cache = Arc::default();
@@ -262,13 +265,14 @@ impl DirectoryStore {
         // Set the drill flag first, so that no reader sees the rows of a drill without it.
         self.is_drill
             .send_replace(is_drill(&self.store.view_of(&loaded)?)?);
-        // Both caches describe the old state, so no reader may use them during the switch.
-        // Afterwards they serve readers from the new revision on.
+        // The search index and `touched` describe the old state, so no reader may use them during
+        // the switch. `reset` takes the oldest revision that they may serve: `None` and the highest
+        // revision both disable them. Afterwards they serve readers from the new revision on.
         self.search_index.reset(None);
         self.touched.reset(Revision(u64::MAX));
         let position = self.store.install(loaded)?;
         let view = self.store.view()?;
-        let revision = Revision(view.applied()?.map_or(0, |at| at.index));
+        let revision = single_values::applied_revision(&view)?;
         self.search_index.reset(Some(revision));
         self.touched.reset(revision);
         *self.schema.write() = schema::read(&*view)?;
@@ -331,12 +335,13 @@ impl DirectoryStore {
         &self,
         work: impl FnOnce(&mut StateWriteBatch<'_, '_>) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let (result, updates) = self.store.write(|batch| {
-            let schema = schema::as_of(batch, self.schema())?;
-            let mut changes = StateWriteBatch::begin(batch, schema, self.rule_cache.clone())?;
-            let result = work(&mut changes)?;
-            Ok((result, changes.finish(&self.search_index, &self.touched)?))
+        let (result, updates) = self.store.write(|rows| {
+            let schema = schema::as_of(rows, self.schema())?;
+            let mut batch = StateWriteBatch::begin(rows, schema, self.rule_cache.clone())?;
+            let result = work(&mut batch)?;
+            Ok((result, batch.finish(&self.search_index, &self.touched)?))
         })?;
+        // The transaction has succeeded. In `updates`, `None` means that a value has not changed.
         if let Some(schema) = updates.schema {
             *self.schema.write() = schema;
         }

@@ -1,4 +1,7 @@
 //! Tables of single sign-on: its configuration, and pending back-channel logouts.
+//!
+//! The configuration also contains the [`Site`] settings, so their email and backup types are
+//! converted here too.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -49,7 +52,8 @@ pub(crate) fn configuration(
     rows.get(&TABLE, KEY, decode)
 }
 
-/// The field `version` of `SsoConfiguration` alone.
+/// The field `version` of `proto::SsoConfiguration` alone, with the same tag. Decoding a stored
+/// configuration as this message skips all other fields.
 #[derive(prost::Message)]
 struct Version {
     #[prost(uint64, tag = "4")]
@@ -96,6 +100,8 @@ fn decode_notice(key: &[u8], value: &[u8]) -> Result<BackchannelLogout, Fault> {
         app,
         account: object_id(&message.account)?,
         ended_at: Time(message.since_ms),
+        // The stored subject is absent below feature level 14, and empty if the app got several
+        // subjects in the session.
         subject: match message.subject {
             None => NoticeSubject::Unrecorded,
             Some(subject) if subject.is_empty() => NoticeSubject::Several,
@@ -208,6 +214,7 @@ stored_struct! { Bucket as Bucket { url, region, access_key, secret, role, is_vi
 stored_struct! { FormerHost as FormerHost { host, until as until_ms } }
 
 stored! {
+    // A missing role is stored as an empty text.
     Option<BucketRole> as String:
         |role| role.map_or("", BucketRole::as_str).to_owned(),
         |name| (!name.is_empty())
@@ -215,4 +222,6 @@ stored! {
             .transpose();
     Box<SsoConfiguration> as proto::SsoConfiguration: |sso| SsoConfiguration::store(sso), |field| Ok(Self::new(load(field)?));
 }
+
+// A command names a back-channel logout by its table key: the session and the app.
 stored! { (TokenId, ObjectId) as Vec<u8>: |ids| notice_key(&ids.0, &ids.1), |key| session_and_app(&key); }

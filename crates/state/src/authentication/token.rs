@@ -26,7 +26,8 @@ use crate::{
 /// Tokens. Key: token id (8 bytes). Value: `Token`.
 pub(crate) const TABLE: Table<TokenId, AccountToken> = Table::new(17, "tokens", decode, check_row);
 
-/// Index of tokens by account. Key: account id (16 bytes) and token id (8 bytes). Value: empty.
+/// Index of tokens by account, stored as `tokens_of`. Key: account id (16 bytes) and token id (8
+/// bytes). Value: empty.
 pub(crate) const OF_ACCOUNT: StateTable = StateTable {
     check_whole,
     ..table(18, "tokens_of", check_of_account)
@@ -103,6 +104,7 @@ pub(crate) fn put(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Resu
     batch.insert(&OF_ACCOUNT, &key(&token.account, &token.id), &[])
 }
 
+/// Removes a token from its table and from both indexes.
 pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, id: &TokenId) -> Result<(), Fault> {
     let token = TABLE.get(batch, id)?.ok_or_else(|| missing("token"))?;
     batch.remove(&OF_ACCOUNT, &key(&token.account, id))?;
@@ -129,13 +131,13 @@ fn decode(bytes: &[u8]) -> Result<AccountToken, Fault> {
     Ok(token)
 }
 
-/// Checks the OAuth grant that is stored with an app's token. Tokens with another purpose have no
-/// grant.
+/// Checks that a token has an OAuth grant if and only if its purpose is `Grant`, and that the
+/// grant's scopes are not too long.
 fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(), Fault> {
-    let is_grant = purpose == TokenPurpose::Grant;
+    let needs_grant = purpose == TokenPurpose::Grant;
     match grant {
-        None if is_grant => Err(missing("token.grant")),
-        Some(grant) if !is_grant || grant.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX => {
+        None if needs_grant => Err(missing("token.grant")),
+        Some(grant) if !needs_grant || grant.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX => {
             let why = "its grant does not match its purpose, or is too long";
             Err(Fault::new(READING, why))
         }
@@ -174,6 +176,7 @@ stored! {
         |field| (!field.is_empty()).then(|| load(field)).transpose();
     TokenLabel as String:
         |label| label.as_str().to_owned(), |field| Self::from_stored(field).ok_or_else(|| missing("token.label"));
+    // A required scope is stored like the optional one below, but `Unspecified` is a fault.
     TokenScope as i32: |scope| Some(*scope).store(), |field| Option::load(field)?.ok_or_else(|| missing("token.scope"));
 }
 
@@ -212,7 +215,8 @@ stored_variants! {
     }
 }
 
-/// A token that a command creates. The command adds the account to the message.
+/// A token that a command creates. The spec has no account: the codec of `Operation::CreateToken`
+/// in `engine/command.rs` stores and loads that field of the message.
 impl ProtobufFieldCodec<proto::CreateToken> for NewTokenSpec {
     fn store(&self) -> proto::CreateToken {
         proto::CreateToken {

@@ -62,10 +62,10 @@ fn contains(rows: &impl StateTableReader, token: &AccountToken) -> Result<bool, 
 /// Whether the tokens of this account are in the index.
 fn is_indexed(rows: &impl StateTableReader, account: &ObjectId) -> Result<bool, Fault> {
     let account = account.as_bytes();
-    let next_row_matches = first_rows(rows, &TABLE, Some(account), 1, |key, _| {
-        Ok(key.starts_with(account))
-    })?;
-    Ok(next_row_matches == [true])
+    // The account's id sorts right before its rows, so the next row is its first, if it has any.
+    let is_own_row = |key: &[u8], _: &[u8]| Ok(key.starts_with(account));
+    let next_row_is_own = first_rows(rows, &TABLE, Some(account), 1, is_own_row)?.pop();
+    Ok(next_row_is_own.unwrap_or(false))
 }
 
 fn prefix(account: &ObjectId, app: Option<&ObjectId>) -> Vec<u8> {
@@ -79,13 +79,15 @@ fn key(token: &AccountToken) -> Vec<u8> {
 }
 
 fn token_in_row(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
+    // The token id follows the ids of the account and the app, 16 bytes each.
     let id = token::token_id(key.get(32..).unwrap_or_default())?;
     let token = token::TABLE.get(rows, &id)?;
     token.ok_or_else(|| missing("token"))
 }
 
-fn check_row(batch: &TableWriteBatch<'_>, stored: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let is_valid = key(&token_in_row(batch, stored)?) == stored && value.is_empty();
+/// Checks that a row has the key of the token that it lists. A snapshot loads the tokens first.
+fn check_row(batch: &TableWriteBatch<'_>, row_key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let is_valid = key(&token_in_row(batch, row_key)?) == row_key && value.is_empty();
     ensure_valid(is_valid, "a token is listed for another account or app")
 }
 

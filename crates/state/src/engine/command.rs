@@ -19,16 +19,17 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     encode_command_for(command, FeatureLevel::BASE)
 }
 
-/// Encodes a command with the feature level that a directory must have to execute it. That is the
-/// operation's `required_level` if it has one, and otherwise `floor`. The command that raises the
+/// Encodes a command with the feature level that a directory must have to execute it: the
+/// operation's `required_level`, or `default_level` if it has none. The command that raises the
 /// level is valid at every level.
-pub fn encode_command_for(command: &Command, floor: FeatureLevel) -> Vec<u8> {
+pub fn encode_command_for(command: &Command, default_level: FeatureLevel) -> Vec<u8> {
     let level = if matches!(command.operation, Operation::RaiseLevel { .. }) {
         FeatureLevel::BASE
     } else {
-        command.operation.required_level().unwrap_or(floor)
+        command.operation.required_level().unwrap_or(default_level)
     };
-    // A change of nothing but members has a message of its own, which is decoded as `Change`.
+    // An `Operation::Change` of nothing but members is stored as the message `Members`. The `load`
+    // arms of `Operation` below turn it back into a `Change`.
     let operation = match command.operation.as_members_only() {
         Some(change) => Some(proto::command::Operation::Members(proto::ChangeMembers {
             group: change.group.store(),
@@ -62,6 +63,7 @@ impl PartlyDecodedLogCommand {
 
     /// The feature level that the directory must have to execute this command.
     pub fn level(&self) -> FeatureLevel {
+        // Protobuf reads a missing level as 0.
         FeatureLevel(self.0.level).max(FeatureLevel::BASE)
     }
 
@@ -70,11 +72,12 @@ impl PartlyDecodedLogCommand {
         Time(self.0.time_ms)
     }
 
-    /// Fails if a server that supports this feature level could not apply the encoded command. If
-    /// the command is above that level, only its level and time are read.
-    pub fn check(bytes: &[u8], supports: FeatureLevel) -> Result<(), Fault> {
+    /// Checks that a server whose highest feature level is `supported` can apply the encoded
+    /// command without a fault. A command above that level passes undecoded: applying it reads only
+    /// its level and time, and rejects it.
+    pub fn check(bytes: &[u8], supported: FeatureLevel) -> Result<(), Fault> {
         let command = Self::read(bytes)?;
-        if command.level() > supports {
+        if command.level() > supported {
             return Ok(());
         }
         command.decode().map(drop)
@@ -105,6 +108,8 @@ stored! {
         |kind| *kind == AddressKind::Logout, |logout| Ok(if logout { Self::Logout } else { Self::Login });
 }
 
+// Each row has the Rust variant on the left and the stored one on the right. Operations that do not
+// map one to one are in `store` and `load` at the end. A `verifier` is a password hash.
 stored_oneof! {
     Operation as command::Operation, required as "command.operation" {
         Create { id, kind, edits, verifier, members } => Create(proto::Create { id, kind, edits, verifier, members }),
@@ -196,6 +201,7 @@ stored! {
             change");
 }
 
+/// A change of the password hash. `Keep` is stored as no message.
 impl ProtobufFieldCodec<Option<proto::VerifierChange>> for HashChange {
     fn store(&self) -> Option<proto::VerifierChange> {
         use proto::verifier_change::Change as Stored;

@@ -46,6 +46,7 @@ pub struct ReadView {
     pub(crate) rule_cache: RuleCache,
     pub(crate) group_cache: Arc<GroupCache>,
     pub(crate) search_index: Arc<SearchIndex>,
+    /// The objects whose deprovisioning status may have changed recently.
     pub(crate) touched: Arc<Touched>,
 }
 
@@ -80,7 +81,7 @@ pub struct ObjectHistoryPage {
 impl ReadView {
     /// The revision of this read transaction: the index of the last log entry that it includes.
     pub fn revision(&self) -> Result<Revision, Fault> {
-        Ok(Revision(self.rows.applied()?.map_or(0, |at| at.index)))
+        single_values::applied_revision(self.rows())
     }
 
     /// The duration of read leases, during which a server may answer reads without asking the
@@ -102,20 +103,21 @@ impl ReadView {
     ) -> Result<(Vec<AccountToken>, Option<ApiTokenCursor>), Fault> {
         let mut page = Vec::new();
         let mut scanned = 0;
-        let mut last = after;
+        let mut last_scanned = after;
         let mut has_more = false;
         token::scan(&*self.rows, after, |token| {
             has_more = page.len() == limit || scanned == scan_limit;
-            if !has_more {
-                scanned += 1;
-                last = Some((token.account, token.id));
-                if matches(&token) {
-                    page.push(token);
-                }
+            if has_more {
+                return Ok(false);
             }
-            Ok(!has_more)
+            scanned += 1;
+            last_scanned = Some((token.account, token.id));
+            if matches(&token) {
+                page.push(token);
+            }
+            Ok(true)
         })?;
-        Ok((page, if has_more { last } else { None }))
+        Ok((page, if has_more { last_scanned } else { None }))
     }
 
     /// Returns an account or group as it was right after a change, for the response to a retried
@@ -156,26 +158,22 @@ impl ReadView {
     ) -> Result<ObjectHistoryPage, Fault> {
         let mut cursor = match from {
             Some(from) => from,
-            None => ObjectHistoryCursor {
-                own: match self.object(id)? {
-                    Some(object) => Some(object.version),
-                    None => last_record_of_deleted(self, id)?.map(|(revision, _)| revision),
-                },
-                mention: self.mentions(id, None, 1)?.pop(),
-            },
+            None => self.first_history_cursor(id)?,
         };
         let mut changes = Vec::new();
         let mut bytes = 0;
         let mut is_truncated = false;
-        // Each round takes the newer of the cursor's two revisions, and advances every list that
-        // has it. A record links to the object's previous change, so a deleted record ends that
-        // list.
+        // Merge the two lists, newest first. Each round takes the newer of the cursor's revisions,
+        // and advances every list that has it. `None` sorts before every revision, so `max` ignores
+        // a list that has ended.
         while changes.len() < limit
             && bytes <= bytes_max
             && let Some(revision) = cursor.own.max(cursor.mention)
         {
             let record = self.change(revision)?;
             if cursor.own == Some(revision) {
+                // Only the record links to the object's previous change, so the list ends at a
+                // record that was deleted.
                 is_truncated = record.is_none();
                 cursor.own = record
                     .as_ref()
@@ -193,6 +191,17 @@ impl ReadView {
             next: has_more.then_some(cursor),
             is_truncated,
         })
+    }
+
+    /// The position of an object's newest change and of its newest mention.
+    fn first_history_cursor(&self, id: &ObjectId) -> Result<ObjectHistoryCursor, Fault> {
+        // An object's version is the revision of its last change.
+        let own = match self.object(id)? {
+            Some(object) => Some(object.version),
+            None => last_record_of_deleted(self, id)?.map(|(revision, _)| revision),
+        };
+        let mention = self.mentions(id, None, 1)?.pop();
+        Ok(ObjectHistoryCursor { own, mention })
     }
 
     /// The revision up to which all records of changes were deleted; 0 if no records were deleted.
@@ -221,10 +230,11 @@ impl ReadView {
         attribute: AttributeNumber,
         text: &str,
     ) -> Result<Option<DirectoryObject>, Fault> {
-        let Some(row) = self.schema.by_number(attribute) else {
+        let Some(definition) = self.schema.by_number(attribute) else {
             return Ok(None);
         };
-        let key = row.syntax.key(&AttributeValue::Text(text.to_owned()));
+        let value = AttributeValue::Text(text.to_owned());
+        let key = definition.syntax.key(&value);
         let holder = self.unique_value_owner(&UniqueValueKey { attribute, key })?;
         holder.map_or(Ok(None), |id| self.object(&id))
     }
@@ -252,11 +262,12 @@ impl ReadView {
         let mut has_more = false;
         tombstone::scan(&*self.rows, after, |tombstone, size| {
             has_more = page.len() == limit || (bytes > bytes_max && !page.is_empty());
-            if !has_more {
-                bytes += size;
-                page.push(tombstone);
+            if has_more {
+                return Ok(false);
             }
-            Ok(!has_more)
+            bytes += size;
+            page.push(tombstone);
+            Ok(true)
         })?;
         Ok((page, has_more))
     }
@@ -276,9 +287,8 @@ impl ReadView {
         limits: SearchPageLimits,
         matches: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
     ) -> Result<(Vec<DirectoryObject>, Option<ObjectId>), Fault> {
-        // The search index proposes candidates for one range of ids. If the page has room for all
-        // of them, the next page begins after that range. If the index cannot serve this view,
-        // `object::list` scans all objects.
+        // The search index proposes candidates for one range of ids, which ends at `step.until`. If
+        // the index cannot serve this view, there is no step, and `object::list` scans all objects.
         if let SearchCandidateSource::Prefiltered(prefilter) = source
             && let Some(step) =
                 self.search_index
@@ -286,6 +296,7 @@ impl ReadView {
         {
             let ids = SearchCandidateSource::Ids(step.ids);
             let (page, next) = object::list(&*self.rows, &ids, after, limits, matches)?;
+            // If the page had room for all candidates, the next page begins after the range.
             return Ok((page, next.or(step.until)));
         }
         object::list(&*self.rows, source, after, limits, matches)
@@ -336,11 +347,14 @@ impl ReadView {
                 return Ok(true);
             }
             has_more = groups.len() == limit || (bytes > bytes_max && !groups.is_empty());
-            if !has_more && let Some(group) = self.object(&id)? {
+            if has_more {
+                return Ok(false);
+            }
+            if let Some(group) = self.object(&id)? {
                 bytes += object::encode(&group).len();
                 groups.push(group);
             }
-            Ok(!has_more)
+            Ok(true)
         })?;
         Ok((groups, has_more))
     }
@@ -365,27 +379,26 @@ impl ReadView {
     pub(crate) fn members_at_any_depth(
         &self,
         group: &ObjectId,
-        mut limit: usize,
+        limit: usize,
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
         let mut ids = Vec::new();
-        let mut nested = BTreeSet::new();
+        let mut seen_groups = BTreeSet::new();
         // A deleted group may still have membership rows, so the walk begins only if the group
         // exists.
-        let mut groups = self
+        let mut unread_groups = self
             .object(group)?
             .map_or_else(Vec::new, |group| vec![group.id]);
-        while let Some(group) = groups.pop() {
-            let GroupMembersStep { members, next } =
-                // `members_step` needs a limit above 0. The check below rejects the extra member.
-                self.members_step(&group, None, limit.max(1))?;
-            if next.is_some() || members.len() > limit {
+        while let Some(group) = unread_groups.pop() {
+            let remaining = limit - ids.len();
+            // `members_step` needs a limit above 0, so it may return one member too many.
+            let step = self.members_step(&group, None, remaining.max(1))?;
+            if step.next.is_some() || step.members.len() > remaining {
                 return Ok(None);
             }
-            limit -= members.len();
-            for GroupMembership { member, kind, .. } in members {
+            for GroupMembership { member, kind, .. } in step.members {
                 ids.push(member);
-                if kind == ObjectKind::Group && nested.insert(member) {
-                    groups.push(member);
+                if kind == ObjectKind::Group && seen_groups.insert(member) {
+                    unread_groups.push(member);
                 }
             }
         }
@@ -420,14 +433,10 @@ impl ReadView {
     /// If the revision is in a range that was skipped when the directory was restored from a copy,
     /// returns the first revision after that range.
     pub fn first_after_skipped(&self, revision: Revision) -> Result<Option<Revision>, Fault> {
-        let skipped = single_values::skipped_revisions(&*self.rows)?;
+        let mut ranges = single_values::skipped_revisions(self.rows())?.into_iter();
         // Each range excludes both of its bounds.
-        let contains_revision =
-            |(after, before): &&(Revision, Revision)| (*after < revision) && (revision < *before);
-        Ok(skipped
-            .iter()
-            .find(contains_revision)
-            .map(|(_, before)| *before))
+        let range = ranges.find(|&(after, before)| after < revision && revision < before);
+        Ok(range.map(|(_, before)| before))
     }
 
     /// The restores from a backup, the oldest first.

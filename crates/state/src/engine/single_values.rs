@@ -68,6 +68,8 @@ pub(crate) const TABLE: StateTable = StateTable {
             DirectorySetting::Tombstones.stored_name(),
             DirectorySetting::ReservedNames.stored_name(),
         ],
+        // The digest omits these while they are 0, so that it equals the digest of earlier
+        // versions, which do not have them.
         once_set: &[
             DirectorySetting::Lockout.stored_name(),
             DirectorySetting::LockoutFailures.stored_name(),
@@ -94,6 +96,11 @@ pub(crate) const TABLE: StateTable = StateTable {
     check_whole,
 };
 
+/// The index of the last log entry that a view includes; 0 if it includes none.
+pub(crate) fn applied_revision(view: &StateReadView) -> Result<Revision, Fault> {
+    Ok(Revision(view.applied()?.map_or(0, |at| at.index)))
+}
+
 /// The feature level of the directory. A state without a cluster membership, as in tests, has the
 /// highest level.
 pub(crate) fn level(rows: &impl StateTableReader) -> Result<FeatureLevel, Fault> {
@@ -103,6 +110,8 @@ pub(crate) fn level(rows: &impl StateTableReader) -> Result<FeatureLevel, Fault>
     })
 }
 
+/// Checks that the single values can be decoded, and that the settings and the next POSIX number
+/// are in range.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     // The results are discarded: reading a value checks that it is well-formed.
     for name in [
@@ -117,6 +126,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         view.number(name)?;
     }
     for setting in DirectorySetting::ALL {
+        // The constructor rejects a value that is out of range.
         SettingChange::new(setting, self::setting(view, setting)?).or_fault("reading the state")?;
     }
     level(view)?;
@@ -146,6 +156,7 @@ pub(crate) fn setting(
 /// does not remove its row, so the result is then the default.
 pub(crate) fn read_lease(rows: &impl StateTableReader) -> Result<Option<Duration>, Fault> {
     let lease = DirectorySetting::ReadLease;
+    // `setting` reads a missing row like a reset one, so first test whether the row exists.
     if rows.value(lease.stored_name(), |_| Ok(()))?.is_none() {
         return Ok(None);
     }
@@ -153,6 +164,7 @@ pub(crate) fn read_lease(rows: &impl StateTableReader) -> Result<Option<Duration
     Ok(Some(Duration::from_millis(length_ms)))
 }
 
+/// Stores the new value plus 1, or 0 for a reset, as [`setting`] reads it.
 pub(crate) fn put_setting(
     batch: &mut TableWriteBatch<'_>,
     change: &SettingChange,
@@ -161,6 +173,7 @@ pub(crate) fn put_setting(
     batch.set_number(change.setting().stored_name(), stored)
 }
 
+/// Appends the range between `after` and `before`, both excluded, to [`SKIPPED_REVISIONS`].
 pub(crate) fn add_skipped_revisions(
     batch: &mut TableWriteBatch<'_>,
     after: Revision,
@@ -168,8 +181,8 @@ pub(crate) fn add_skipped_revisions(
 ) -> Result<(), Fault> {
     let mut all = skipped_revisions(batch)?;
     all.push((after, before));
-    let bytes = all.iter().flat_map(|(after, before)| [after.0, before.0]);
-    let bytes: Vec<u8> = bytes.flat_map(u64::to_be_bytes).collect();
+    let bounds = all.iter().flat_map(|(after, before)| [after.0, before.0]);
+    let bytes: Vec<u8> = bounds.flat_map(u64::to_be_bytes).collect();
     batch.set_value(SKIPPED_REVISIONS, &bytes)
 }
 
@@ -179,15 +192,17 @@ pub(crate) fn skipped_revisions(
     rows: &impl StateTableReader,
 ) -> Result<Vec<(Revision, Revision)>, Fault> {
     let all = rows.value(SKIPPED_REVISIONS, |bytes| {
-        let (pairs, rest) = bytes.as_chunks::<16>();
+        let (ranges, rest) = bytes.as_chunks::<16>();
         if !rest.is_empty() {
             return inconsistent("the list of skipped revisions is incomplete");
         }
-        let pair = |pair: &[u8; 16]| {
-            let both = u128::from_be_bytes(*pair);
-            (Revision((both >> 64) as u64), Revision(both as u64))
+        let decode = |range: &[u8; 16]| {
+            let bounds = u128::from_be_bytes(*range);
+            let after = Revision((bounds >> 64) as u64);
+            let before = Revision(bounds as u64);
+            (after, before)
         };
-        Ok(pairs.iter().map(pair).collect())
+        Ok(ranges.iter().map(decode).collect())
     })?;
     Ok(all.unwrap_or_default())
 }

@@ -1,5 +1,8 @@
 //! Executes the commands of several log entries and stores their effects, all in one write
 //! transaction.
+//!
+//! For each command, [`decide`] reads the batch as a [`StateView`] and returns events, and `record`
+//! stores each event. Values that change often, such as the clock, stay in memory until `finish`.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -65,28 +68,62 @@ pub struct StateWriteBatch<'b, 't> {
     read_lease: Option<Duration>,
     /// Number of groups that this write batch has added, less those that it has removed.
     added_groups: i64,
-    /// The oldest request ids that have a stored outcome, read ahead as a cache.
-    oldest_requests: VecDeque<RequestId>,
-    /// Number of outcomes that the next prefetch reads. The first one is small, because many
-    /// batches have one command.
-    outcomes_to_prefetch: usize,
-    /// Number of stored outcomes. The outcome of a command is kept so that a retry gets the same
-    /// answer.
-    outcome_count: u64,
+    outcomes: Outcomes,
     history: HistoryExtent,
-    /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read,
-    /// `Some(None)` if there is none.
-    next_expiry: Option<Option<Expiry>>,
+    next_expiry: NextExpiry,
     /// The groups' membership rules, read on first use and again after an event outdates them.
     rules: LazyRules,
     /// Keeps `rules` between batches, under the checksum of the state that they belong to.
     rule_cache: RuleCache,
     /// The objects that this write batch has stored or removed, for the search index.
-    changed: Vec<ObjectId>,
+    changed_objects: Vec<ObjectId>,
     /// The revision of the last log entry that this write batch has applied.
     revision: Option<Revision>,
     /// The objects whose deprovisioning status this write batch may have changed.
     touched: Vec<ObjectId>,
+}
+
+/// What a write batch knows about the stored outcomes of commands. An outcome is kept so that a
+/// retry gets the same answer.
+struct Outcomes {
+    count: u64,
+    /// The oldest request ids that have an outcome, in order, read ahead as a cache.
+    oldest: VecDeque<RequestId>,
+    /// Number of request ids that the next prefetch reads. The first prefetch is small, because
+    /// many batches have one command.
+    to_prefetch: usize,
+}
+
+impl Outcomes {
+    /// Whether the cache has the `limit` oldest request ids, or all of them if there are fewer.
+    fn has_cached(&self, limit: usize) -> bool {
+        self.oldest.len() >= limit || self.oldest.len() as u64 == self.count
+    }
+
+    fn add(&mut self, request: &RequestId) {
+        self.count += 1;
+        // An id that sorts before the last cached one would leave a gap in the cache.
+        if self.oldest.back().is_some_and(|last| request < last) {
+            self.oldest.clear();
+        }
+    }
+
+    fn remove(&mut self, request: &RequestId) {
+        self.count -= 1;
+        if self.oldest.front() == Some(request) {
+            self.oldest.pop_front();
+        } else {
+            self.oldest.clear();
+        }
+    }
+}
+
+/// Cache of the tombstone or reserved value that expires first.
+enum NextExpiry {
+    /// Not read yet, or outdated by an event.
+    Unknown,
+    NothingExpires,
+    Known(Expiry),
 }
 
 /// The size and the start of the change history, as a write batch has changed them.
@@ -125,6 +162,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         rule_cache: RuleCache,
     ) -> Result<Self, Fault> {
         let level = single_values::level(batch)?;
+        // From this level, storage may collect new index rows and merge them into their tables
+        // later. Readers notice no difference.
         if level >= FeatureLevel::DEFERRED_ROWS {
             batch.allow_deferring();
         }
@@ -140,15 +179,17 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             level_changed: false,
             read_lease: single_values::read_lease(batch)?,
             added_groups: 0,
-            oldest_requests: VecDeque::new(),
-            outcomes_to_prefetch: CACHED_OUTCOMES_MIN,
-            next_expiry: None,
+            next_expiry: NextExpiry::Unknown,
             rules: LazyRules::new(rule_cache.get(batch.sum())),
             rule_cache,
-            changed: Vec::new(),
+            changed_objects: Vec::new(),
             revision: None,
             touched: Vec::new(),
-            outcome_count: batch.count(&outcome::TABLE.raw)?,
+            outcomes: Outcomes {
+                count: batch.count(&outcome::TABLE.raw)?,
+                oldest: VecDeque::new(),
+                to_prefetch: CACHED_OUTCOMES_MIN,
+            },
             history: HistoryExtent {
                 bytes: batch.number(CHANGES_BYTES)?,
                 floor: Revision(batch.number(CHANGES_FLOOR)?),
@@ -195,6 +236,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         at: RaftLogPosition,
         command: &[u8],
     ) -> Result<(CommandReply, Impact), Fault> {
+        // The size of the applied commands determines when the next checkpoint is due.
         self.batch.command_bytes(command.len() as u64);
         self.prefetch()?;
         let command = PartlyDecodedLogCommand::read(command)?;
@@ -241,8 +283,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         level: FeatureLevel,
     ) -> Result<(), Fault> {
         self.batch.membership(membership)?;
-        // The stored level is 0 until the first membership. `finish` stores it, so `level_changed`
-        // covers an earlier membership in this batch.
+        // Only the first membership sets the level. The stored level is 0 until `finish` stores it,
+        // so an earlier membership in this batch shows only in `level_changed`.
         if self.batch.number(LEVEL)? == 0 && !self.level_changed {
             self.level = level;
             self.level_changed = true;
@@ -282,11 +324,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     /// Stores the effect of one event, such as a created object. [`command`](Self::command) calls
     /// this for all events of a command.
     pub fn record(&mut self, event: &StateChangeEvent) -> Result<(), Fault> {
+        // `follow` drops the cached rules if the event makes them outdated.
         self.rules.follow(event);
         self.touched.extend(touched::subject(event));
         match event {
             StateChangeEvent::ObjectStored(object) => {
-                self.changed.push(object.id);
+                self.changed_objects.push(object.id);
                 let is_new = object::put(self.batch, &self.schema, object)?;
                 if is_new && object.kind == ObjectKind::Group {
                     self.added_groups += 1;
@@ -294,7 +337,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::ObjectRemoved { id } => {
-                self.changed.push(*id);
+                self.changed_objects.push(*id);
                 let removed = object::remove(self.batch, &self.schema, id)?;
                 if removed.is_some_and(|object| object.kind == ObjectKind::Group) {
                     self.added_groups -= 1;
@@ -389,11 +432,11 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 staged::remove_member(self.batch, *change, member)
             }
             StateChangeEvent::TombstoneStored(tombstone) => {
-                self.next_expiry = None;
+                self.next_expiry = NextExpiry::Unknown;
                 tombstone::put(self.batch, tombstone)
             }
             StateChangeEvent::TombstoneRemoved { id } => {
-                self.next_expiry = None;
+                self.next_expiry = NextExpiry::Unknown;
                 tombstone::remove(self.batch, id)
             }
             StateChangeEvent::FormerMembershipStored {
@@ -405,11 +448,11 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 membership,
             } => tombstone::FORMER.remove(self.batch, &(*deleted_id, *membership)),
             StateChangeEvent::NameReserved { reservation, until } => {
-                self.next_expiry = None;
+                self.next_expiry = NextExpiry::Unknown;
                 expirations::reserve(self.batch, reservation, *until)
             }
             StateChangeEvent::ReservationEnded { reservation } => {
-                self.next_expiry = None;
+                self.next_expiry = NextExpiry::Unknown;
                 expirations::end_reservation(self.batch, reservation)
             }
             StateChangeEvent::AttributeDefined(row) => {
@@ -484,25 +527,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             }
             StateChangeEvent::OutcomeRecorded { request, outcome } => {
                 outcome::TABLE.put(self.batch, request, outcome)?;
-                self.outcome_count += 1;
-                // The new request id is older than the last cached one, so the cache of the oldest
-                // request ids is cleared and read again.
-                if self
-                    .oldest_requests
-                    .back()
-                    .is_some_and(|last| request < last)
-                {
-                    self.oldest_requests.clear();
-                }
+                self.outcomes.add(request);
                 Ok(())
             }
             StateChangeEvent::OutcomeForgotten { request } => {
                 outcome::TABLE.remove(self.batch, request)?;
-                self.outcome_count -= 1;
-                match self.oldest_requests.front() {
-                    Some(first) if first == request => drop(self.oldest_requests.pop_front()),
-                    Some(_) | None => self.oldest_requests.clear(),
-                }
+                self.outcomes.remove(request);
                 Ok(())
             }
             StateChangeEvent::TimedRequestsFloorRaised { floor } => {
@@ -515,32 +545,32 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         }
     }
 
-    /// Fills the caches of the oldest outcomes and changes, so that deleting them needs no search.
+    /// Fills the caches of the oldest outcomes, the next expiry and the oldest changes. [`decide`]
+    /// reads them to find what it must delete, but has only shared access and cannot fill them.
     fn prefetch(&mut self) -> Result<(), Fault> {
-        // A cache that has all `outcome_count` request ids is complete, however short it is.
-        if self.oldest_requests.len() < CACHED_OUTCOMES_MIN
-            && self.oldest_requests.len() as u64 != self.outcome_count
-        {
-            self.oldest_requests = outcome::oldest(self.batch, self.outcomes_to_prefetch)?.into();
-            self.outcomes_to_prefetch = PREFETCH_MAX;
+        if !self.outcomes.has_cached(CACHED_OUTCOMES_MIN) {
+            self.outcomes.oldest = outcome::oldest(self.batch, self.outcomes.to_prefetch)?.into();
+            self.outcomes.to_prefetch = PREFETCH_MAX;
         }
-        if self.next_expiry.is_none() {
-            self.next_expiry = Some(expirations::first(self.batch, 1)?.pop());
+        if matches!(self.next_expiry, NextExpiry::Unknown) {
+            let first = expirations::first(self.batch, 1)?.pop();
+            self.next_expiry = first.map_or(NextExpiry::NothingExpires, NextExpiry::Known);
         }
         if self.history.oldest.is_empty() {
             // Reading the oldest record of the change history is enough to see whether it must be
             // deleted. After the first deletion, more deletions are likely, so more records are
             // read ahead.
-            let ahead = if self.history.has_deleted {
+            let limit = if self.history.has_deleted {
                 PREFETCH_MAX
             } else {
                 1
             };
-            self.history.oldest = change::oldest(self.batch, ahead)?.into();
+            self.history.oldest = change::oldest(self.batch, limit)?.into();
         }
         Ok(())
     }
 
+    /// Deletes the oldest record of the history, which is the one at `revision`.
     fn remove_history_record(&mut self, revision: Revision) -> Result<(), Fault> {
         self.history.bytes -= change::remove(self.batch, revision)?;
         self.history.floor = revision;
@@ -558,12 +588,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         search_index: &SearchIndex,
         touched: &Touched,
     ) -> Result<StateCacheUpdates, Fault> {
-        self.changed.sort_unstable();
-        self.changed.dedup();
+        self.changed_objects.sort_unstable();
+        self.changed_objects.dedup();
         // If no log position was recorded, no reader can tell whether its view has these changes.
         // The highest revision makes them count as newer than every view.
         let revision = self.revision.unwrap_or(Revision(u64::MAX));
-        search_index.update(revision, &self.changed);
+        search_index.update(revision, &self.changed_objects);
         touched.add(revision, &self.touched);
         self.batch.set_number(CLOCK, self.clock.0)?;
         if self.next_number_changed {
@@ -572,9 +602,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         if self.level_changed {
             self.batch.set_number(LEVEL, u64::from(self.level.0))?;
         }
-        if self.level >= FeatureLevel::BOUNDED_WORK
-            && (self.level_changed || self.added_groups != 0)
-        {
+        // The number of groups is stored from this level on, so the batch that reaches the level
+        // must store it even if it has added no group.
+        let stores_group_count = self.level >= FeatureLevel::BOUNDED_WORK;
+        if stores_group_count && (self.level_changed || self.added_groups != 0) {
             counts::update(self.batch, self.added_groups)?;
         }
         if self.history.changed {
@@ -594,6 +625,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 }
 
 impl StateView for StateWriteBatch<'_, '_> {
+    // The lookups that only read tables. Those below answer from this batch's memory if they can.
     uncached_lookups!();
 
     fn rules(&self) -> Result<RuleSet, Fault> {
@@ -606,23 +638,21 @@ impl StateView for StateWriteBatch<'_, '_> {
 
     fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Fault> {
         match &self.next_expiry {
-            Some(None) => Ok(Vec::new()),
-            Some(Some(first)) if limit == 1 => Ok(vec![first.clone()]),
-            Some(Some(_)) | None => expirations::first(self.batch, limit),
+            NextExpiry::NothingExpires => Ok(Vec::new()),
+            NextExpiry::Known(first) if limit == 1 => Ok(vec![first.clone()]),
+            NextExpiry::Known(_) | NextExpiry::Unknown => expirations::first(self.batch, limit),
         }
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
-        if self.oldest_requests.len() >= limit
-            || self.oldest_requests.len() as u64 == self.outcome_count
-        {
-            return Ok(self.oldest_requests.iter().copied().take(limit).collect());
+        if self.outcomes.has_cached(limit) {
+            return Ok(self.outcomes.oldest.iter().copied().take(limit).collect());
         }
         outcome::oldest(self.batch, limit)
     }
 
     fn outcome_count(&self) -> Result<u64, Fault> {
-        Ok(self.outcome_count)
+        Ok(self.outcomes.count)
     }
 
     fn changes_bytes(&self) -> Result<u64, Fault> {
@@ -630,9 +660,9 @@ impl StateView for StateWriteBatch<'_, '_> {
     }
 
     fn oldest_changes(&self, limit: usize) -> Result<Vec<HistoryRecordSummary>, Fault> {
-        let ahead = &self.history.oldest;
-        if ahead.len() >= limit {
-            return Ok(ahead.iter().copied().take(limit).collect());
+        let cached = &self.history.oldest;
+        if cached.len() >= limit {
+            return Ok(cached.iter().copied().take(limit).collect());
         }
         change::oldest(self.batch, limit)
     }

@@ -26,16 +26,27 @@ struct Groups {
     bytes: usize,
 }
 
-/// Each part is read when it is first needed.
+/// Each part is `None` until it is first needed.
 #[derive(Debug, Default)]
 struct Group {
+    /// The groups that have this group as a direct member.
     parents: Option<Vec<ObjectId>>,
     texts: Option<Texts>,
 }
 
 impl Groups {
+    /// Creates an empty entry for a group, unless it has one or the cache is full.
+    fn add(&mut self, id: ObjectId) {
+        if self.bytes < BYTES_MAX {
+            self.by_id.entry(id).or_insert_with(|| {
+                self.bytes += size_of::<(ObjectId, Group)>();
+                Group::default()
+            });
+        }
+    }
+
     /// Calls `fill` on the entry of a group, and adds `bytes` to the size of the cache. Does
-    /// nothing if the id has no entry or the cache is full. `direct_groups` creates the entries.
+    /// nothing if the id has no entry or the cache is full.
     fn fill(&mut self, id: &ObjectId, bytes: usize, fill: impl FnOnce(&mut Group)) {
         if self.bytes < BYTES_MAX
             && let Some(group) = self.by_id.get_mut(id)
@@ -58,7 +69,7 @@ impl ReadView {
     }
 
     /// The groups that have the object as a direct member. The result is cached only if the object
-    /// is itself a group.
+    /// is known to be a group, because an earlier call has returned it.
     pub(crate) fn direct_groups(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
         if let Some(group) = self.group_cache.0.lock().by_id.get(member)
             && let Some(parents) = &group.parents
@@ -70,15 +81,10 @@ impl ReadView {
         cache.fill(member, size_of_val(&*parents), |group| {
             group.parents = Some(parents.clone());
         });
-        // Only ids that turn out to be groups get an entry, so that a list of users does not fill
-        // the cache.
+        // Only the parents get entries: they are certainly groups, while `member` may be a user. So
+        // a list of users does not fill the cache, and `fill` above does nothing for a user.
         for parent in &parents {
-            if cache.bytes < BYTES_MAX {
-                cache.by_id.entry(*parent).or_insert_with(|| {
-                    cache.bytes += size_of::<(ObjectId, Group)>();
-                    Group::default()
-                });
-            }
+            cache.add(*parent);
         }
         Ok(parents)
     }
@@ -87,6 +93,8 @@ impl ReadView {
         self.with_texts(group, Texts::clone)
     }
 
+    /// Calls `read` with the texts of a group, from the cache if possible. All texts are empty if
+    /// the group does not exist.
     fn with_texts<T>(&self, id: &ObjectId, read: impl FnOnce(&Texts) -> T) -> Result<T, Fault> {
         if let Some(group) = self.group_cache.0.lock().by_id.get(id)
             && let Some(texts) = &group.texts

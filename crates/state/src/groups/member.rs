@@ -5,8 +5,9 @@
 //! (`staged.rs`), and one command commits it. Later commands move the members to these tables. A
 //! *step* is one page of the members of a group.
 //!
-//! **Invariant:** a large group that was deleted keeps its membership rows. `groups_of` leaves it
-//! out, and every reader of a group's members checks first that the group exists.
+//! **Invariant:** a large group that was deleted keeps its membership rows, which are then called
+//! *suspended*. `groups_of` leaves the group out, and every reader of a group's members checks
+//! first that the group exists.
 //!
 //! **Invariant:** the staged members of a committed change override the membership rows of their
 //! group. Readers get memberships only from `groups_of` and `step`; the directory's rules get them
@@ -66,11 +67,11 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let membership = membership(key)?;
     let kind_of =
         |id| -> Result<_, Fault> { Ok(object::find(batch, id)?.map(|object| object.kind)) };
-    // If the group is missing, the membership can only be a suspended one, whose member is always
-    // an account.
-    let may_be_suspended = membership.kind.is_account();
-    let is_group_valid =
-        kind_of(&membership.group)?.map_or(may_be_suspended, |kind| kind == ObjectKind::Group);
+    let is_group_valid = match kind_of(&membership.group)? {
+        Some(kind) => kind == ObjectKind::Group,
+        // The membership can only be a suspended one, whose member is always an account.
+        None => membership.kind.is_account(),
+    };
     let is_valid = is_group_valid && kind_of(&membership.member)? == Some(membership.kind);
     let why = "a membership names a group or a member that does not exist";
     ensure_valid(is_valid && value.is_empty(), why)
@@ -122,8 +123,8 @@ fn check_groups(view: &StateReadView) -> Result<(), Fault> {
     view.scan(&TABLE.raw, None, |key, _| {
         let group = membership(key)?.group;
         // The rows are sorted by group, so each group is looked up only at its first row.
-        let is_next_group = previous_group.replace(group) != Some(group);
-        if is_next_group && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
+        let is_first_row = previous_group.replace(group) != Some(group);
+        if is_first_row && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
             inconsistent(format!("the group {group} has members, but does not exist"))?;
         }
         Ok(true)
@@ -163,26 +164,39 @@ pub(crate) fn groups_of(
     let mut groups = rows_with_prefix(rows, &GROUPS_OF, member.as_bytes(), |key, _| {
         Ok(member_and_group(key)?.1)
     })?;
+    // Only the simulation plants the bug that skips this filter.
     if !groups.is_empty() && !is_planted(PlantedBug::SuspendedMembershipCounts) {
         let suspended = suspended_groups(rows)?;
         groups.retain(|group| suspended.binary_search(group).is_err());
     }
-    // Apply the committed changes whose members are still staged, keeping `groups` sorted.
-    for change in staged::committed(rows)? {
-        // The key of a staged member includes its kind, which is unknown here, so each is tried.
-        for &kind in ObjectKind::ACCOUNTS {
-            let added = staged::member(rows, change.id, kind, member)?.map(|staged| staged.added);
-            match (added, groups.binary_search(&change.group)) {
-                (Some(true), Err(at)) => groups.insert(at, change.group),
-                (Some(false), Ok(at)) => drop(groups.remove(at)),
-                _ => {}
-            }
-        }
-    }
+    apply_committed_changes(rows, member, &mut groups)?;
     Ok(groups)
 }
 
-/// Stored direct members of a group that are of one kind, either accounts or groups. They are in
+/// Adds and removes the groups that `member` joins or leaves by a committed change whose members
+/// are still staged. `groups` is sorted, and stays so.
+fn apply_committed_changes(
+    rows: &impl StateTableReader,
+    member: &ObjectId,
+    groups: &mut Vec<ObjectId>,
+) -> Result<(), Fault> {
+    for change in staged::committed(rows)? {
+        // The key of a staged member includes its kind, which is unknown here, so each is tried.
+        for &kind in ObjectKind::ACCOUNTS {
+            let Some(staged) = staged::member(rows, change.id, kind, member)? else {
+                continue;
+            };
+            match groups.binary_search(&change.group) {
+                Err(at) if staged.added => groups.insert(at, change.group),
+                Ok(at) if !staged.added => drop(groups.remove(at)),
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Stored direct members of a group that are of one kind: users, services or groups. They are in
 /// the order of their ids, and at most `limit`.
 pub(crate) fn of_kind(
     rows: &impl StateTableReader,
@@ -211,7 +225,8 @@ pub(crate) fn step(
     }
 }
 
-/// Like [`step`], for a group with a committed change.
+/// Like [`step`], for a group with a committed change: reads a page of stored members and a page of
+/// staged ones, and applies the staged additions and removals to the stored members.
 fn merged_step(
     rows: &impl StateTableReader,
     group: &ObjectId,
@@ -223,28 +238,31 @@ fn merged_step(
     let stored = stored_step(rows, group, after, rows_max)?;
     let staged_after = after.map(|after| (after.kind, after.member));
     let staged = staged::members(rows, change, staged_after, rows_max)?;
-    let membership = |change: &GroupMemberChange| GroupMembership {
+    let membership = |edit: &GroupMemberChange| GroupMembership {
         group: *group,
-        kind: change.kind,
-        member: change.member,
+        kind: edit.kind,
+        member: edit.member,
     };
-    // A list that hit the limit may be incomplete, so the step ends where the first such list ends.
+    // More rows may follow a full page, and the merge is correct only as far as both pages are
+    // complete. So the step ends where the first full page ends; `None` if neither is full.
     let staged_end = staged.get(rows_max - 1).map(membership);
-    let mut next = [stored.next, staged_end].into_iter().flatten().min();
+    let merged_end = [stored.next, staged_end].into_iter().flatten().min();
     let mut merged: BTreeSet<_> = stored.members.into_iter().collect();
-    for change in &staged {
-        if change.added {
-            merged.insert(membership(change));
+    for edit in &staged {
+        if edit.added {
+            merged.insert(membership(edit));
         } else {
-            merged.remove(&membership(change));
+            merged.remove(&membership(edit));
         }
     }
-    merged.retain(|key| next.is_none_or(|end| *key <= end));
+    merged.retain(|membership| merged_end.is_none_or(|end| *membership <= end));
     let mut members: Vec<_> = merged.into_iter().collect();
-    if members.len() > limit {
+    let next = if members.len() > limit {
         members.truncate(limit);
-        next = members.last().copied();
-    }
+        members.last().copied()
+    } else {
+        merged_end
+    };
     Ok(GroupMembersStep { members, next })
 }
 
@@ -272,7 +290,7 @@ pub(crate) fn row_key(membership: &GroupMembership) -> Vec<u8> {
     [kind.as_slice(), membership.member.as_bytes()].concat()
 }
 
-/// First part of the table keys of all members of one kind (accounts or groups) in a group.
+/// First part of the table keys of all members of one kind in a group.
 fn kind_prefix(group: &ObjectId, kind: ObjectKind) -> Vec<u8> {
     [group.as_bytes().as_slice(), &[kind.byte()]].concat()
 }

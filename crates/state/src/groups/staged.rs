@@ -32,6 +32,8 @@ pub(crate) const TABLE: Table<StagedChangeId, StagedChange> =
 /// is removed (1 byte).
 pub(crate) const MEMBERS: StateTable = table(25, "staged_members", check_member);
 
+const CHANGE_KEY_BYTES: usize = size_of::<u64>();
+
 /// Checks that a committed change has a group that exists, and that no earlier row is committed for
 /// the same group.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
@@ -43,10 +45,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         return Ok(());
     }
     let kind = object::find(batch, &change.group)?.map(|group| group.kind);
-    let has_other = committed(batch)?
+    let has_second_change = committed(batch)?
         .iter()
         .any(|other| other.group == change.group && other.id != change.id);
-    let is_valid = kind == Some(ObjectKind::Group) && !has_other;
+    let is_valid = kind == Some(ObjectKind::Group) && !has_second_change;
     let why = "the group of a committed change does not exist, or has two committed changes";
     ensure_valid(is_valid, why)
 }
@@ -55,10 +57,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// both first.
 fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let GroupMemberChange { kind, member, .. } = decode_member(key, value)?;
-    let (change, _) = key.split_at_checked(size_of::<u64>()).unwrap_or_default();
+    let change_key = key.get(..CHANGE_KEY_BYTES).unwrap_or_default();
     let is_valid = kind.is_account()
         && object::find(batch, &member)?.is_some_and(|object| object.kind == kind)
-        && batch.get(&TABLE.raw, change, |_| Ok(()))?.is_some();
+        && batch.get(&TABLE.raw, change_key, |_| Ok(()))?.is_some();
     let why = "a staged member names a change or an account that does not exist";
     ensure_valid(is_valid, why)
 }
@@ -112,7 +114,7 @@ pub(crate) fn remove_member(
     batch.remove(&MEMBERS, &member_key(change, member.kind, &member.member))
 }
 
-fn change_key(change: StagedChangeId) -> [u8; 8] {
+fn change_key(change: StagedChangeId) -> [u8; CHANGE_KEY_BYTES] {
     change.0.to_be_bytes()
 }
 
@@ -124,15 +126,16 @@ fn decode(bytes: &[u8]) -> Result<StagedChange, Fault> {
     load(proto::StagedChange::decode(bytes).or_fault("reading a staged change")?)
 }
 
+/// Decodes a row of [`MEMBERS`], without the id of the change.
 fn decode_member(key: &[u8], value: &[u8]) -> Result<GroupMemberChange, Fault> {
-    let (Some([kind, member @ ..]), [added @ (0 | 1)]) = (key.get(size_of::<u64>()..), value)
-    else {
+    let kind_and_member = key.get(CHANGE_KEY_BYTES..);
+    let (Some([kind, member @ ..]), [0 | 1]) = (kind_and_member, value) else {
         return Err(missing("staged member"));
     };
     Ok(GroupMemberChange {
         kind: ObjectKind::from_byte(*kind).ok_or_else(|| missing("kind of a staged member"))?,
         member: object_id(member)?,
-        added: *added == 1,
+        added: value == [1],
     })
 }
 

@@ -19,7 +19,7 @@ use quorid_storage::{
 use super::{redaction, tombstone};
 use crate::{
     codec::{ProtobufFieldCodec, load, stored_oneof, stored_struct},
-    engine::single_values::{CHANGES_BYTES, CHANGES_FLOOR},
+    engine::single_values::{CHANGES_BYTES, CHANGES_FLOOR, applied_revision},
     field::{ensure_valid, inconsistent, missing, object_id},
     model::object,
     proto,
@@ -59,11 +59,14 @@ fn check_mention(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resul
     ensure_valid(mentions && value.is_empty(), why)
 }
 
-/// Checks the change history: the records' sizes add up to the stored total, no record is older
-/// than the start of the history, and each object's last change has a record unless it is older
-/// than that start.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let floor = Revision(view.number(CHANGES_FLOOR)?);
+    check_floor_and_size(view, floor)?;
+    check_last_changes(view, floor)
+}
+
+/// Checks that all records are after the floor, and that their sizes add up to the stored total.
+fn check_floor_and_size(view: &StateReadView, floor: Revision) -> Result<(), Fault> {
     let mut bytes = 0;
     let mut first = None;
     view.scan(&TABLE.raw, None, |key, record| {
@@ -83,7 +86,12 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
             "the changes have {bytes} bytes, but the stored total is {counted}"
         ));
     }
-    // The last change of each object, existing or deleted (a tombstone), must have its record.
+    Ok(())
+}
+
+/// Checks that the last change of each object, existing or deleted, has a record if it is after the
+/// floor.
+fn check_last_changes(view: &StateReadView, floor: Revision) -> Result<(), Fault> {
     let mut unrecorded = None;
     // Sets `unrecorded` if the record is missing, and returns whether the scan should continue.
     let mut check_recorded = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
@@ -121,8 +129,8 @@ fn check_mentions(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-/// The stored record at this revision, if it is a change of an object. Deferred redactions are not
-/// applied.
+/// The stored record at this revision, if it is a change of an object. A record that still waits
+/// for its redaction is returned as it is stored.
 pub(crate) fn object_record(
     rows: &impl StateTableReader,
     revision: Revision,
@@ -136,19 +144,20 @@ pub(crate) fn last_until(
     rows: &impl StateTableReader,
     until: Revision,
 ) -> Result<Option<Revision>, Fault> {
-    // Tables are read forwards only, so a binary search finds the last row. `last` is the highest
-    // revision found so far (0 for none), and there is no change after `upper` up to `until`.
-    let mut last = 0;
+    // Tables are read forwards only, so a binary search finds the last row. The result is always in
+    // `lower..=upper`. `lower` is the latest change found so far, or 0, which no change has.
+    let mut lower = 0;
     let mut upper = until.0;
-    while last < upper {
-        let after = last + (upper - last) / 2;
-        let key = |key: &[u8], _: &[u8]| decode_revision(key);
-        match first_rows(rows, &TABLE.raw, Some(&after.to_be_bytes()), 1, key)?.pop() {
-            Some(Revision(found)) if found <= upper => last = found,
-            Some(_) | None => upper = after,
+    while lower < upper {
+        let middle = lower + (upper - lower) / 2;
+        let decode = |key: &[u8], _: &[u8]| decode_revision(key);
+        match first_rows(rows, &TABLE.raw, Some(&middle.to_be_bytes()), 1, decode)?.pop() {
+            Some(Revision(next)) if next <= upper => lower = next,
+            // There is no change after `middle` up to `upper`.
+            Some(_) | None => upper = middle,
         }
     }
-    Ok((last > 0).then_some(Revision(last)))
+    Ok((lower > 0).then_some(Revision(lower)))
 }
 
 /// The revision of the last change in `local`, if the history of `other` covers that revision but
@@ -157,25 +166,23 @@ pub(crate) fn last_missing_in(
     local: &StateReadView,
     other: &StateReadView,
 ) -> Result<Option<Revision>, Fault> {
-    let applied = |view: &StateReadView| Ok::<_, Fault>(view.applied()?.map_or(0, |at| at.index));
-    let last = last_until(local, Revision(applied(local)?))?.map_or(0, |until| until.0);
+    // If `local` has no change, `last` is 0, which is never above the floor of `other`.
+    let last = last_until(local, applied_revision(local)?)?.unwrap_or(Revision(0));
     // `other` proves nothing about a revision that it has already deleted, or not yet applied.
-    if last <= other.number(CHANGES_FLOOR)? || last > applied(other)? {
+    if last <= Revision(other.number(CHANGES_FLOOR)?) || last > applied_revision(other)? {
         return Ok(None);
     }
     // Only the time and the object are compared, because a purge on one side may have removed the
     // names and values from the record.
-    let identity = |view| {
-        let record = TABLE.get(view, &Revision(last))?;
-        Ok::<_, Fault>(
-            record.map(|record| (record.stamp().time, record.object().map(|object| object.id))),
-        )
+    let time_and_object = |view: &StateReadView| -> Result<_, Fault> {
+        let record = TABLE.get(view, &last)?;
+        Ok(record.map(|record| (record.stamp().time, record.object().map(|object| object.id))))
     };
-    Ok((identity(local)? != identity(other)?).then_some(Revision(last)))
+    Ok((time_and_object(local)? != time_and_object(other)?).then_some(last))
 }
 
 /// Calls `row` for each record of a change after the revision `after`, in the order of revisions,
-/// until `row` returns false.
+/// until `row` returns false. A record that still waits for its redaction is passed as redacted.
 pub(crate) fn scan(
     rows: &impl StateTableReader,
     after: Revision,
@@ -196,6 +203,7 @@ pub(crate) fn mentions(
     before: Option<Revision>,
     limit: usize,
 ) -> Result<Vec<Revision>, Fault> {
+    // The keys sort the newest change first, so earlier revisions come after the key of `before`.
     let after = before.map(|before| mention_key(id, before));
     let after = after.as_deref();
     let revision = |key: &[u8], _: &[u8]| Ok(decode_mention(key)?.1);
@@ -272,7 +280,7 @@ fn decode_mention(key: &[u8]) -> Result<(ObjectId, Revision), Fault> {
 
 pub(crate) fn encode(recorded: &HistoryRecord) -> Vec<u8> {
     match recorded {
-        HistoryRecord::Object(record) => message(record),
+        HistoryRecord::Object(record) => object_message(record),
         HistoryRecord::Directory(record) => proto::ChangeRecord {
             stamp: record.stamp.store(),
             directory: record.change.store(),
@@ -283,7 +291,7 @@ pub(crate) fn encode(recorded: &HistoryRecord) -> Vec<u8> {
 }
 
 /// Converts the record of an object's change to its stored protobuf message.
-fn message(record: &ChangeRecord) -> proto::ChangeRecord {
+fn object_message(record: &ChangeRecord) -> proto::ChangeRecord {
     let origin = record.origin.as_deref();
     let attributes = record.attributes.iter();
     let attributes = attributes.map(|(number, change)| proto::ValuesChange {
@@ -323,6 +331,7 @@ fn message(record: &ChangeRecord) -> proto::ChangeRecord {
 pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
     let message = proto::ChangeRecord::decode(bytes).or_fault("reading a stored change")?;
     let stamp = load(message.stamp)?;
+    // One message stores both kinds of record. Only a directory-wide change sets `directory`.
     if let Some(change) = message.directory {
         let change = load(change)?;
         let record = DirectoryRecord { stamp, change };
@@ -350,6 +359,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
         groups: load(message.groups)?,
         closed_apps: load(message.closed_apps)?,
         tokens: load(message.tokens)?,
+        // Only a deletion has these stamps. If just one is stored, loading the other fails.
         origin: match (message.created, message.changed) {
             (None, None) => None,
             (created, changed) => Some(Box::new(ObjectStamps {

@@ -22,7 +22,7 @@ use crate::{
 /// (16 bytes) and the value's key in the table `unique`. Value: time at which the reservation ends
 /// (8 bytes, big-endian, Unix ms).
 pub(crate) const RESERVED: Table<UsernameReservation, Time> =
-    Table::new(11, "reserved", time, check_reserved);
+    Table::new(11, "reserved", decode_time, check_reserved);
 
 /// Index of tombstones (deleted objects) and reserved values by expiry time. Key: time (8 bytes,
 /// big-endian, Unix ms), then 1 and the id of a deleted object, or 2 and a key of the table
@@ -30,14 +30,15 @@ pub(crate) const RESERVED: Table<UsernameReservation, Time> =
 pub(crate) const TABLE: Table<Expiry> =
     Table::of_keys(12, "due", check_row).with_check(check_whole);
 
+// Tags in the keys of `TABLE`.
 const TOMBSTONE: u8 = 1;
 const RESERVATION: u8 = 2;
 
-/// Checks the row of a reserved value: no object has the reserved value now, and the table `unique`
-/// still leads from the value to its last owner. A snapshot loads objects, unique values and
-/// tombstones first.
+/// Checks the row of a reserved value: the table `unique` still maps the value to its last owner,
+/// and that owner, existing or deleted, no longer has it. A snapshot loads objects, unique values
+/// and tombstones first.
 fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    time(value)?;
+    decode_time(value)?;
     let reserved = decode_reservation(key)?;
     let owner = &reserved.owner;
     let points_to_owner = unique::TABLE.get(batch, &reserved.key)? == Some(*owner);
@@ -45,6 +46,7 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
     let tombstone = tombstone::TABLE.get(batch, owner)?;
     let deleted = tombstone.map(|tombstone| tombstone.object);
     let is_in_use = existing.or(deleted).is_some_and(|object| {
+        // Only usernames are reserved, so the built-in attributes are enough.
         let mut keys = object.unique_keys(quorid_directory::Schema::builtin());
         keys.any(|(key, _)| key == reserved.key)
     });
@@ -56,12 +58,12 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
 /// Checks a row of the expiry index: its tombstone or reserved value exists and expires at this
 /// time. A snapshot loads both tables first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let due = decode_expiry(key)?;
-    let expiry = match &due.item {
+    let expiry = decode_expiry(key)?;
+    let stored_time = match &expiry.item {
         ExpiringItem::Tombstone(id) => tombstone::TABLE.get(batch, id)?.map(|row| row.until),
         ExpiringItem::Reservation(reserved) => RESERVED.get(batch, reserved)?,
     };
-    let is_valid = expiry == Some(due.time) && value.is_empty();
+    let is_valid = stored_time == Some(expiry.time) && value.is_empty();
     let why = "a row in the expiry index has no tombstone or reservation with that expiry time";
     ensure_valid(is_valid, why)
 }
@@ -86,7 +88,7 @@ pub(crate) fn reserved_of(
     owner: &ObjectId,
 ) -> Result<Vec<(UniqueValueKey, Time)>, Fault> {
     rows_with_prefix(rows, &RESERVED.raw, owner.as_bytes(), |key, until| {
-        Ok((decode_reservation(key)?.key, time(until)?))
+        Ok((decode_reservation(key)?.key, decode_time(until)?))
     })
 }
 
@@ -101,7 +103,7 @@ impl ReadView {
     ) -> Result<(Vec<(UsernameReservation, Time)>, bool), Fault> {
         let after = after.map(reserved_key);
         let rows_max = limit.saturating_add(1);
-        let decode = |key: &[u8], value: &[u8]| Ok((decode_reservation(key)?, time(value)?));
+        let decode = |key: &[u8], value: &[u8]| Ok((decode_reservation(key)?, decode_time(value)?));
         let mut page = first_rows(
             self.rows(),
             &RESERVED.raw,
@@ -169,11 +171,11 @@ fn decode_expiry(key: &[u8]) -> Result<Expiry, Fault> {
         Some((&RESERVATION, key)) => ExpiringItem::Reservation(decode_reservation(key)?),
         Some(_) | None => return Err(missing("expiring tombstone or reservation")),
     };
-    let time = time(time_bytes)?;
+    let time = decode_time(time_bytes)?;
     Ok(Expiry { time, item })
 }
 
-fn time(bytes: &[u8]) -> Result<Time, Fault> {
+fn decode_time(bytes: &[u8]) -> Result<Time, Fault> {
     let bytes = bytes.try_into().map(u64::from_be_bytes);
     bytes.map(Time).or_fault("reading a stored time")
 }

@@ -30,8 +30,9 @@ pub(crate) const TABLE: Table<ObjectId, Tombstone> =
 pub(crate) const FORMER: Table<(ObjectId, GroupMembership)> =
     Table::of_keys(10, "former", check_former);
 
-/// Checks a tombstone: no existing object has its id, and the index of unique values still maps the
-/// deleted object's values to this id. A snapshot loads objects and unique values first.
+/// Checks a tombstone: no existing object has its id, the deleted object is valid, and the index of
+/// unique values still maps its values to this id. A snapshot loads objects and unique values
+/// first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let tombstone = decode(value)?;
     let object = &tombstone.object;
@@ -42,6 +43,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     if object::find(batch, &object.id)?.is_some() {
         return invalid("exists, but is also stored as deleted");
     }
+    // The verifier is the password hash. Only an object with a password has a password version.
     if object.password_version.is_some() != tombstone.verifier.is_some() {
         return invalid("is deleted, and has a password or a verifier but not both");
     }

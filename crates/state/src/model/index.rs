@@ -1,6 +1,9 @@
 //! Index of objects by the values of their indexed attributes. The index can be computed from the
 //! objects, so the rules in `quorid_directory` do not use it. Storing or removing an object updates
 //! it.
+//!
+//! A [`SearchKey`] is an attribute and the key of one of its values. An object that has the value
+//! is called its *holder*.
 
 use std::collections::BTreeSet;
 
@@ -91,6 +94,7 @@ pub(crate) fn all_with(
     rows_max: usize,
 ) -> Result<Option<Vec<ObjectId>>, Fault> {
     let prefix = attribute.0.to_be_bytes();
+    // The object id is the last 16 bytes of a key. One more row shows whether there are too many.
     let id = |key: &[u8], _: &[u8]| object_id(&key[key.len().saturating_sub(16)..]);
     let ids = first_with_prefix(rows, &TABLE, &prefix, None, rows_max + 1, id)?;
     Ok((ids.len() <= rows_max).then(|| sorted_set(ids)))
@@ -108,25 +112,31 @@ pub(crate) fn holders_with_prefix(
     // The rows are sorted by the length of the value first, so each length that occurs has a range
     // of its own.
     let mut next_length = u16::try_from(prefix.key.len()).ok();
+    // Each round scans one range. `take` ends the loop unless the scan finds another length to try.
     while let Some(length) = next_length.take() {
-        let range = [&attribute[..], &length.to_be_bytes(), &prefix.key].concat();
-        rows.scan(&TABLE, Some(&range), |key, _| {
+        let range_prefix = [&attribute[..], &length.to_be_bytes(), &prefix.key].concat();
+        rows.scan(&TABLE, Some(&range_prefix), |key, _| {
             if holders.len() == limit {
                 return Ok(false);
             }
-            if key.starts_with(&range) {
-                holders.extend(key.last_chunk().copied().map(ObjectId::from_bytes));
-                return Ok(true);
+            if !key.starts_with(&range_prefix) {
+                next_length = next_value_length(key, attribute, length);
+                return Ok(false);
             }
-            // This row is beyond the range. Continue with its length or the next one, whichever is
-            // greater. If the row belongs to another attribute, the search ends.
-            let next_row_length = key.strip_prefix(&attribute).and_then(<[u8]>::first_chunk);
-            next_length = next_row_length
-                .and_then(|bytes| Some(u16::from_be_bytes(*bytes).max(length.checked_add(1)?)));
-            Ok(false)
+            holders.extend(key.last_chunk().copied().map(ObjectId::from_bytes));
+            Ok(true)
         })?;
     }
     Ok(holders)
+}
+
+/// The length of values to search after `searched`, given the key of the first row beyond the
+/// searched range. No value has a length between `searched` and that of this row, so those lengths
+/// are skipped. `None` if the row belongs to another attribute, or no greater length is possible.
+fn next_value_length(key: &[u8], attribute: [u8; 4], searched: u16) -> Option<u16> {
+    let length_bytes = key.strip_prefix(&attribute)?.first_chunk::<2>()?;
+    let row_length = u16::from_be_bytes(*length_bytes);
+    Some(row_length.max(searched.checked_add(1)?))
 }
 
 /// Calls `holder` for each object that has this attribute value, in the order of ids, until
