@@ -8,7 +8,7 @@
 pub(crate) mod checklist;
 pub(crate) mod touched;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use prost::Message as _;
 use quorid_directory::{
@@ -58,6 +58,8 @@ pub(super) const DUE: StateTable = StateTable {
 const COPY_ITEM_START: usize = 8;
 /// Offset of the item in a key of [`DUE`], after `added_revision` and `retry_at`.
 const DUE_ITEM_START: usize = 16;
+/// Position of `retry_at` in a key of [`DUE`].
+const DUE_TIME: Range<usize> = 8..16;
 
 impl ReadView {
     /// All targets, in the order of their ids.
@@ -75,14 +77,14 @@ impl ReadView {
         let prefix = added_revision.0.to_be_bytes();
         first_with_prefix(self.rows(), &DUE, &prefix, None, limit, |key, _| {
             let item = decode_item(key, DUE_ITEM_START)?;
-            let due = key[8..16].try_into().or_fault("reading a stored time")?;
+            let due = key[DUE_TIME].try_into().or_fault("reading a stored time")?;
             Ok((Time(u64::from_be_bytes(due)), item))
         })
     }
 
-    /// The next ids after `after` of objects that have copies at a target, in ascending order. If
-    /// `with_all_objects` is set, also the ids of all existing objects. Returns an empty list at
-    /// the end.
+    /// One page of the objects to compare with a target: those that have copies there, and with
+    /// `with_all_objects`, all existing objects too. Returns their ids after `after`, in ascending
+    /// order, or an empty list at the end. `limit` applies to each of the two tables.
     pub fn compared_objects(
         &self,
         added_revision: Revision,
@@ -102,7 +104,8 @@ impl ReadView {
             let existing = first_rows(self.rows(), &object::TABLE.raw, after, limit, |key, _| {
                 object_id(key)
             })?;
-            // A list that hit the limit may be incomplete, so stop where the first such list ends.
+            // A list with `limit` entries may continue after its last one. The page ends at the
+            // lowest such id, or else the next page would skip the ids that were not read.
             let ends = [ids.get(limit - 1), existing.get(limit - 1)];
             let end = ends.into_iter().flatten().min().copied();
             ids.extend(existing);
@@ -139,7 +142,7 @@ pub(super) fn items(
     limit: usize,
 ) -> Result<Vec<Item>, Fault> {
     let prefix = added_revision.0.to_be_bytes();
-    let after = after.map(|item| copy_key(added_revision, None, &item));
+    let after = after.map(|item| copy_key(added_revision, &item));
     let item = |key: &[u8], _: &[u8]| decode_item(key, COPY_ITEM_START);
     first_with_prefix(rows, &COPIES, &prefix, after.as_deref(), limit, item)
 }
@@ -151,31 +154,37 @@ pub(super) fn set_copy(
     item: &Item,
     copy: Option<&RemoteCopy>,
 ) -> Result<(), Fault> {
-    let key = copy_key(added_revision, None, item);
+    let key = copy_key(added_revision, item);
     let old = batch.get(&COPIES, &key, decode_copy)?;
     if let Some(due) = old.and_then(|copy| copy.retry_at) {
-        batch.remove(&DUE, &copy_key(added_revision, Some(due), item))?;
+        batch.remove(&DUE, &due_key(added_revision, due, item))?;
     }
     let Some(copy) = copy else {
         return batch.remove(&COPIES, &key);
     };
-    if copy.retry_at.is_some() {
-        batch.insert(&DUE, &copy_key(added_revision, copy.retry_at, item), &[])?;
+    if let Some(due) = copy.retry_at {
+        batch.insert(&DUE, &due_key(added_revision, due, item), &[])?;
     }
     batch.insert(&COPIES, &key, &encode_as::<proto::RemoteCopy>(copy))
 }
 
-/// The key in `COPIES`, or in `DUE` if `due` is set.
-fn copy_key(added_revision: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
-    let mut key = added_revision.0.to_be_bytes().to_vec();
-    key.extend(due.into_iter().flat_map(|time| time.0.to_be_bytes()));
-    key.extend(item.object.as_bytes());
-    key.extend(item.group.map_or([0; 16], |group| *group.as_bytes()));
+/// The key of an item in [`COPIES`].
+fn copy_key(added_revision: Revision, item: &Item) -> Vec<u8> {
+    let target = added_revision.0.to_be_bytes();
+    let group = item.group.map_or([0; 16], |group| *group.as_bytes());
+    [target.as_slice(), item.object.as_bytes(), &group].concat()
+}
+
+/// The key of an item in [`DUE`]: that of its copy, with the time inserted before the item.
+fn due_key(added_revision: Revision, due: Time, item: &Item) -> Vec<u8> {
+    let mut key = copy_key(added_revision, item);
+    key.splice(COPY_ITEM_START..COPY_ITEM_START, due.0.to_be_bytes());
     key
 }
 
 /// Decodes the item with which a key ends. `start` is [`COPY_ITEM_START`] or [`DUE_ITEM_START`].
 fn decode_item(key: &[u8], start: usize) -> Result<Item, Fault> {
+    // A key that is too short gives two empty slices, which `object_id` rejects.
     let (object, group) = key
         .get(start..)
         .and_then(|rest| rest.split_at_checked(16))
@@ -195,10 +204,11 @@ fn check_target(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
 
 fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode_item(key, DUE_ITEM_START)?;
-    // Without its time (bytes 8 to 15), a key of `DUE` is the key of its copy.
-    let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
+    // Without its time, a key of `DUE` is the key of its copy.
+    let key_of_copy = [&key[..DUE_TIME.start], &key[DUE_TIME.end..]].concat();
+    let copy = batch.get(&COPIES, &key_of_copy, decode_copy)?;
     let due = copy.and_then(|copy| copy.retry_at);
-    let is_valid = due.is_some_and(|due| due.0.to_be_bytes() == key[8..16]) && value.is_empty();
+    let is_valid = due.is_some_and(|due| due.0.to_be_bytes() == key[DUE_TIME]) && value.is_empty();
     let why = "a provisioned object is indexed under the wrong retry time";
     ensure_valid(is_valid, why)
 }
@@ -238,6 +248,7 @@ stored_enum! {
     Pause as proto::Pause, "reason for a pause": Operator Restored Gone;
 }
 
+// `a as b` stores the type or field `a` under the name `b` in `state.proto`.
 stored_struct! { TargetId as ReceiverId, required as "receiver.id" { app, protocol } }
 stored_struct! {
     ProvisioningTarget as Receiver {

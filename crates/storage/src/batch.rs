@@ -1,10 +1,15 @@
 //! Batches of changes to the state. Either all changes of a batch are applied, or none.
 //!
-//! A new row does not always go straight into the B-tree of its table. A row after the table's last
-//! key waits in the table's *tail*, in memory, to be appended with others (`tail.rs`). In a
-//! *scattered* table, whose new keys have random places, a new row may be *deferred*: it waits in
-//! memory and in a journal until it is *merged* into the table (`deferred.rs`). A *filter* is a
-//! Bloom filter of the keys of a scattered table, which shows without a read that a key is new.
+//! A row is in exactly one of three places:
+//!
+//! - The B-tree of its table.
+//! - The table's *tail*, in memory. Rows after the last key of the B-tree wait there to be appended
+//!   together (`tail.rs`).
+//! - Among the *deferred* rows. In a *scattered* table, whose new keys have random places, a new
+//!   row may wait in memory and in a journal until it is merged into the table (`deferred.rs`).
+//!
+//! A scattered table also has a Bloom filter of its keys, which shows without a read that a key is
+//! new.
 
 use std::cell::OnceCell;
 
@@ -141,7 +146,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(self.tails[index].as_mut().expect("it was made just now"))
     }
 
-    /// The filter of a table. A missing or full one is replaced by a new, empty filter.
+    /// The filter of a table. A missing or full one is replaced by a new, empty filter, which
+    /// excludes no key until [`finish`](Self::finish) has added all stored keys, batch by batch.
     fn filter_mut(&mut self, table: &StateTable) -> Result<&mut KeyFilter, Fault> {
         let index = table_index(self.tables, table);
         if self.filter(table).is_none_or(KeyFilter::is_full) {
@@ -168,6 +174,7 @@ impl<'t> TableWriteBatch<'t> {
         }
     }
 
+    /// Like [`opened`](Self::opened), for one write, which it counts in `steps`.
     fn opened_mut(&mut self, table: &StateTable) -> Result<&mut RedbWriteTable<'t>, Fault> {
         self.opened(table)?;
         self.steps.add(1);
@@ -200,19 +207,19 @@ impl<'t> TableWriteBatch<'t> {
     /// Removes the row with this key from the table, if it exists.
     pub fn remove(&mut self, table: &StateTable, key: &[u8]) -> Result<(), Fault> {
         // A row is in one place only: among the deferred rows, in the tail, or in the B-tree.
-        let removed = match self.remove_deferred(table, key)? {
-            None if self.tail(table).is_some_and(|tail| tail.covers(key)) => {
-                self.tail_mut(table)?.remove(key)
-            }
-            None => for_any!(self.opened_mut(table)?, opened => remove(opened, table, key))?,
-            deferred => deferred,
+        let removed = if let Some(value) = self.remove_deferred(table, key)? {
+            Some(value)
+        } else if self.tail(table).is_some_and(|tail| tail.covers(key)) {
+            self.tail_mut(table)?.remove(key)
+        } else {
+            for_any!(self.opened_mut(table)?, opened => remove(opened, table, key))?
         };
         self.record_change(table, key, removed.as_deref(), None);
         Ok(())
     }
 
-    /// Defers a row if its key is new and not at the table's end, and stores it otherwise. Returns
-    /// the value that it replaces.
+    /// Defers a row of a scattered table if it can, and stores it otherwise. Returns the value that
+    /// it replaces.
     fn store_scattered(
         &mut self,
         table: &StateTable,
@@ -228,14 +235,12 @@ impl<'t> TableWriteBatch<'t> {
         } else {
             self.remove_deferred(table, key)?
         };
-        // A key must never be both deferred and in its table. Unless the filter has ruled that out,
-        // the table is read.
-        let should_defer = self.may_defer
-            && key.len() + value.len() <= ROW_BYTES_MAX
-            && !self.tail_mut(table)?.covers(key)
-            && (is_surely_new
-                || !for_any!(self.opened(table)?, opened => contains(opened, table, key))?);
+        // A key must never be both deferred and in its B-tree. Unless the filter has ruled that
+        // out, the B-tree is read.
+        let should_defer = self.can_defer(table, key, value)?
+            && (is_surely_new || !self.is_in_tree(table, key)?);
         if !should_defer {
+            // The old value was in the table or deferred, never both.
             return Ok(self.store(table, key, value)?.or(deferred_value));
         }
         self.deferred.set((table.number, key), Some(value))?;
@@ -245,6 +250,18 @@ impl<'t> TableWriteBatch<'t> {
             }
         }
         Ok(deferred_value)
+    }
+
+    /// Whether this batch may defer rows, and this one is small enough and not for the tail.
+    fn can_defer(&mut self, table: &StateTable, key: &[u8], value: &[u8]) -> Result<bool, Fault> {
+        let is_small = key.len() + value.len() <= ROW_BYTES_MAX;
+        Ok(self.may_defer && is_small && !self.tail_mut(table)?.covers(key))
+    }
+
+    fn is_in_tree(&self, table: &StateTable, key: &[u8]) -> Result<bool, Fault> {
+        let opened = self.opened(table)?;
+        let row = for_any!(opened, opened => table::get(opened, table, key, |_| Ok(())))?;
+        Ok(row.is_some())
     }
 
     /// Puts a row into its table or that table's tail, and returns the value that it replaces
@@ -273,10 +290,10 @@ impl<'t> TableWriteBatch<'t> {
         table: &StateTable,
         key: &[u8],
     ) -> Result<Option<Vec<u8>>, Fault> {
-        let value = table
-            .is_scattered
-            .then(|| self.deferred().get((table.number, key)));
-        let value = value.flatten().map(<[u8]>::to_vec);
+        if !table.is_scattered {
+            return Ok(None);
+        }
+        let value = self.deferred().get((table.number, key)).map(<[u8]>::to_vec);
         if value.is_some() {
             self.deferred.set((table.number, key), None)?;
         }
@@ -408,14 +425,6 @@ impl<'t> TableWriteBatch<'t> {
 /// different batches.
 pub(crate) fn counts_in_row_sum(table: &StateTable) -> bool {
     table.digested == TableDigestCoverage::Rows
-}
-
-fn contains<K: Key + Datum, V: Datum>(
-    opened: &redb::Table<'_, K, V>,
-    table: &StateTable,
-    key: &[u8],
-) -> Result<bool, Fault> {
-    Ok(table::get(opened, table, key, |_| Ok(()))?.is_some())
 }
 
 /// Inserts a row, and returns the value that it replaces.

@@ -1,7 +1,11 @@
 //! A file of blocks with checksums, which every read of a block verifies.
 //!
-//! The *content* is the file as the database sees it, and the *head* is the first block of the
-//! content.
+//! The *content* is the file as the database sees it. Its first block is also called the *head*.
+//! On disk, the content is laid out like this:
+//!
+//! ```text
+//! | 4 copies of block 0 | checksums | blocks 1 to 1024 | checksums | blocks 1025 to 2048 | ...
+//! ```
 //!
 //! A disk may return other bytes than were written. The `redb` database does not check its pages:
 //! with a flipped bit, it could miss existing accounts. So each block of 4 KiB has a checksum,
@@ -44,7 +48,7 @@ const SUM_BYTES: usize = size_of::<u32>();
 /// its last two versions.
 const HEADS: u64 = 4;
 /// Number of versions of the first block that are stored, each as a pair of copies.
-const PAIRS: usize = 2;
+const PAIRS: u64 = 2;
 /// Number of bytes that are stored of the first content block. The database uses 320 of them.
 const HEAD_BYTES: usize = 1024;
 /// The first bytes of each copy of the first content block. They identify the file format.
@@ -113,18 +117,16 @@ impl ChecksummedFile {
     ) -> io::Result<Self> {
         let damaged = |why: &str| damage.report(format!("the state file: {why}"));
         let size = file.size()?;
-        let (mut head, may_be_outdated) = if size == 0 {
-            (FirstBlock::empty(), false)
-        } else {
-            read_head(&*file, size, damaged)?
-        };
+        let mut head = FirstBlock::empty();
+        let mut may_be_outdated = false;
         let mut sums = Checksums::default();
         if size > 0 {
-            let blocks = blocks_of(size).ok_or_else(|| {
+            (head, may_be_outdated) = read_head(&*file, size, damaged)?;
+            let blocks = blocks_in_file(size).ok_or_else(|| {
                 damaged(&format!("{size} bytes are not a whole number of blocks"))
             })?;
             if blocks < head.blocks {
-                let expected = size_of_blocks(head.blocks);
+                let expected = file_size(head.blocks);
                 let why =
                     format!("it is truncated: it has {size} bytes, but should have {expected}");
                 return Err(damaged(&why));
@@ -158,9 +160,11 @@ impl ChecksummedFile {
         self.may_be_outdated
     }
 
-    /// Runs `work`, and merges syncs between which only the first block changes. They are complete
-    /// when this returns. A two-phase commit then takes two syncs of the disk instead of three.
+    /// Runs `work`, and postpones each `sync_data` in it until a block other than the first is
+    /// written, `set_size` is called, or `work` ends. Syncs between which only the first block
+    /// changes thus become one, and a two-phase commit takes two syncs of the disk, not three.
     pub(crate) fn coalesce_syncs<T>(&self, work: impl FnOnce() -> T) -> io::Result<T> {
+        // Always true, unless a simulation has switched on this deliberate bug.
         self.head.lock().is_coalescing = !is_planted(PlantedStorageBug::HeadOvertakesBlocks);
         let result = work();
         let mut head = self.head.lock();
@@ -198,7 +202,7 @@ impl ChecksummedFile {
             let expected = sums.get(block).ok_or_else(beyond_the_end)?;
             let is_intact = match expected {
                 0 => bytes.iter().all(|byte| *byte == 0),
-                sum => sum == sum_of(block, bytes),
+                sum => sum == block_checksum(block, bytes),
             };
             if !is_intact && !is_planted(PlantedStorageBug::ChecksumNotCompared) {
                 let offset = block_offset(block);
@@ -229,7 +233,7 @@ impl ChecksummedFile {
         sums.changed.insert(group_of(first));
         for (block, bytes) in (first..).zip(data.as_chunks::<BLOCK>().0) {
             let sum = sums.get_mut(block).ok_or_else(beyond_the_end)?;
-            *sum = sum_of(block, bytes);
+            *sum = block_checksum(block, bytes);
         }
         Ok(())
     }
@@ -252,8 +256,8 @@ impl ChecksummedFile {
             let bytes = head.encode();
             // Overwrite the older version of the first block. Its two copies are not next to each
             // other, so that a single fault does not damage both.
-            let pair = head.version % 2;
-            for copy in [pair, pair + 2] {
+            let pair = head.version % PAIRS;
+            for copy in [pair, pair + PAIRS] {
                 self.file.write(copy * BLOCK as u64, &bytes)?;
             }
         }
@@ -271,6 +275,7 @@ impl RandomAccessStateFile for ChecksummedFile {
             let out = &mut out[range];
             if block == 0 {
                 let content = self.head.lock().content();
+                // Only `HEAD_BYTES` of the first block are stored. The rest reads as zeros.
                 for (at, byte) in (skip..).zip(out) {
                     *byte = content.get(at).copied().unwrap_or(0);
                 }
@@ -298,7 +303,7 @@ impl RandomAccessStateFile for ChecksummedFile {
         if blocks > head.blocks {
             // Extend the file on disk before the first block contains the new size. Otherwise a
             // power cut could leave a file that is shorter than its first block states.
-            self.file.set_size(size_of_blocks(blocks))?;
+            self.file.set_size(file_size(blocks))?;
             // Include the checksums in this sync, so that the next sync can write the first block
             // without an extra sync before it.
             self.write_checksums()?;
@@ -314,22 +319,27 @@ impl RandomAccessStateFile for ChecksummedFile {
         if shrinks {
             // Remove the checksums of blocks beyond the new end of the file. Otherwise blocks that
             // are written there later would be compared with them.
-            let last = group_of(blocks.saturating_sub(1).max(1));
-            // Later groups are cut off as a whole. The last remaining group is written again,
-            // unless only the first block is left, which belongs to no group.
-            sums.changed.retain(|group| *group < last);
-            sums.changed.extend((blocks > 1).then_some(last));
+            if blocks > 1 {
+                // The last remaining group is written again. Later ones are cut off as a whole.
+                let last = group_of(blocks - 1);
+                sums.changed.retain(|group| *group < last);
+                sums.changed.insert(last);
+            } else {
+                // The first block belongs to no group.
+                sums.changed.clear();
+            }
             drop(sums);
             self.write_checksums()?;
             // The first block must state the new size on disk before the file is cut. Otherwise the
             // file would look truncated after a power cut.
             self.write_head(head)?;
             self.file.sync_data()?;
-            self.file.set_size(size_of_blocks(blocks))?;
+            self.file.set_size(file_size(blocks))?;
         }
         Ok(())
     }
 
+    /// Commits the writes to the first block, and syncs unless `coalesce_syncs` postpones that.
     fn sync_data(&self) -> io::Result<()> {
         let mut head = self.head.lock();
         if let Some(content) = head.uncommitted.take() {
@@ -430,9 +440,10 @@ impl Checksums {
         self.by_block.get_mut(usize::try_from(block).ok()?)
     }
 
+    /// The block of checksums of a group, as it is stored.
     fn bytes_of(&self, group: u64) -> [u8; BLOCK] {
         let mut bytes = [0; BLOCK];
-        for (block, place) in (first_of(group)..).zip(bytes.as_chunks_mut::<SUM_BYTES>().0) {
+        for (block, place) in (group_start(group)..).zip(bytes.as_chunks_mut::<SUM_BYTES>().0) {
             let sum = self.get(block).unwrap_or(0);
             *place = sum.to_be_bytes();
         }
@@ -451,7 +462,8 @@ fn read_head(
         return Err(damaged("it is truncated within its first blocks"));
     }
     let mut newest: Option<FirstBlock> = None;
-    let mut is_pair_readable = [false; PAIRS];
+    // Even versions are stored in one pair of copies, and odd versions in the other.
+    let mut readable_pairs = BTreeSet::new();
     let mut read_error = None;
     for copy in 0..HEADS {
         let mut bytes = [0; BLOCK];
@@ -460,8 +472,7 @@ fn read_head(
             continue;
         }
         if let Some(head) = FirstBlock::decode(&bytes) {
-            // Even versions are stored in one pair of copies, and odd versions in the other.
-            is_pair_readable[usize::from(head.version % 2 == 1)] = true;
+            readable_pairs.insert(head.version % PAIRS);
             if newest
                 .as_ref()
                 .is_none_or(|newest| newest.version < head.version)
@@ -471,7 +482,7 @@ fn read_head(
         }
     }
     match (newest, read_error) {
-        (Some(head), _) => Ok((head, is_pair_readable.contains(&false))),
+        (Some(head), _) => Ok((head, readable_pairs.len() as u64 != PAIRS)),
         (None, Some(error)) => Err(error),
         (None, None) => Err(damaged("all copies of its first block are damaged")),
     }
@@ -521,8 +532,8 @@ fn io_ranges(offset: u64, len: usize) -> impl Iterator<Item = IoRange> {
         let take = if block == 0 || skip > 0 || left < BLOCK {
             left.min(BLOCK - skip)
         } else {
-            let of_group = usize::try_from(first_of(group_of(block) + 1) - block).unwrap_or(1);
-            of_group.min(left / BLOCK) * BLOCK
+            let in_group = usize::try_from(group_start(group_of(block) + 1) - block).unwrap_or(1);
+            in_group.min(left / BLOCK) * BLOCK
         };
         let range = done..done + take;
         done += take;
@@ -532,7 +543,7 @@ fn io_ranges(offset: u64, len: usize) -> impl Iterator<Item = IoRange> {
 
 /// Checksum of a block; it is never 0. The checksum covers the block's number too, so that blocks
 /// which were swapped on disk are detected.
-fn sum_of(block: u64, bytes: &[u8]) -> u32 {
+fn block_checksum(block: u64, bytes: &[u8]) -> u32 {
     let mut hash = crc32fast::Hasher::new();
     hash.update(&block.to_be_bytes());
     hash.update(bytes);
@@ -546,7 +557,7 @@ fn group_of(block: u64) -> u64 {
 }
 
 /// Number of the first content block in a block group.
-fn first_of(group: u64) -> u64 {
+fn group_start(group: u64) -> u64 {
     group * GROUP + 1
 }
 
@@ -558,11 +569,13 @@ fn checksums_offset(group: u64) -> u64 {
 /// Offset of a content block in the file. It is not valid for the first block, which has several
 /// copies.
 fn block_offset(block: u64) -> u64 {
+    // Before it are the copies of the first block, `group + 1` blocks of checksums, and `block - 1`
+    // other content blocks.
     (HEADS + group_of(block) + block) * BLOCK as u64
 }
 
 /// Size in bytes of a file with this number of content blocks.
-fn size_of_blocks(blocks: u64) -> u64 {
+fn file_size(blocks: u64) -> u64 {
     match blocks {
         0 => 0,
         1 => HEADS * BLOCK as u64,
@@ -571,14 +584,14 @@ fn size_of_blocks(blocks: u64) -> u64 {
 }
 
 /// Number of content blocks in a file of this size; `None` if no file can have this size.
-fn blocks_of(size: u64) -> Option<u64> {
+fn blocks_in_file(size: u64) -> Option<u64> {
     let body_bytes = size.checked_sub(HEADS * BLOCK as u64)?;
     let body_blocks = body_bytes
         .is_multiple_of(BLOCK as u64)
         .then_some(body_bytes / BLOCK as u64)?;
     // Add the first block, and subtract the block of checksums with which each group begins.
     let blocks = 1 + body_blocks - body_blocks.div_ceil(GROUP + 1);
-    (size_of_blocks(blocks) == size).then_some(blocks)
+    (file_size(blocks) == size).then_some(blocks)
 }
 
 fn beyond_the_end() -> io::Error {

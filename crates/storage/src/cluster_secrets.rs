@@ -89,14 +89,13 @@ pub(super) fn set_aside(directory: &Path) -> io::Result<()> {
 #[must_use]
 pub fn secret_candidates(directory: &Path) -> Vec<[u8; SECRET_BYTES]> {
     let mut all = Vec::new();
-    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+    let Ok(entries) = fs::read_dir(directory) else {
+        return all;
+    };
+    for entry in entries.flatten() {
         let path = entry.path();
-        if entry
-            .file_name()
-            .to_string_lossy()
-            .starts_with(CLUSTER_SECRETS)
-            && path.is_file()
-        {
+        let name = entry.file_name();
+        if name.to_string_lossy().starts_with(CLUSTER_SECRETS) && path.is_file() {
             let mut content = Vec::new();
             // The bytes before a read error are searched too.
             let _ = File::open(path)

@@ -2,10 +2,13 @@
 //! reach their tables in the order of the keys.
 //!
 //! A row with a random key changes a page of its own, which the next checkpoint writes whole. So
-//! such a row is only appended to a journal at first. A cursor sweeps over the waiting rows, and
-//! merges neighbours into a page together. To *merge* a row is to move it to its table, and a
-//! *sweep* is one pass of the cursor over all keys. Merges are not journaled: each record stores
-//! the cursor, from which [`Cursor::has_passed`] infers them.
+//! such a row is only appended to a journal at first. A cursor later moves over the waiting rows in
+//! key order, and *merges* them: it moves them to their tables, so that neighbours share a page.
+//! After the last key it starts again at the first. One such pass is a *sweep*.
+//!
+//! Merges are not journaled. Each record of the journal stores where the cursor was when its rows
+//! were deferred, and the last record has the current cursor. From the two, [`Cursor::has_passed`]
+//! infers whether a row was merged.
 //!
 //! **Invariant:** a key is either deferred or in its table or that table's tail, never both. Only
 //! new keys are deferred, so a scan skips no removed rows.
@@ -101,6 +104,12 @@ impl Cursor {
         let due_in_sweep = deferred_at.sweep + u64::from(key <= deferred_at.key());
         (due_in_sweep, key) <= (self.sweep, self.key())
     }
+
+    /// Whether this cursor has gone a full sweep beyond `earlier`, and so has merged all rows that
+    /// were deferred there.
+    fn has_lapped(&self, earlier: &Self) -> bool {
+        (earlier.sweep + 1, earlier.key()) <= (self.sweep, self.key())
+    }
 }
 
 impl DeferredRows {
@@ -116,6 +125,7 @@ impl DeferredRows {
             rows.next_record = number.value() + 1;
             rows.first_unjoined = rows.next_record;
         }
+        // Replay the changes, except those of rows that have been merged since.
         for stored in journal.iter().or_fault(READING)? {
             let record = decode(stored.or_fault(READING)?.1.value())?;
             for change in &record.changes {
@@ -199,7 +209,9 @@ impl<'t> Writer<'t> {
             // The sweep has ended, so the next one begins. No table has the number 0, so all rows
             // follow this key.
             taken = map.take_after((0, &[]));
-            cursor.sweep += u64::from(!taken.is_empty());
+            if !taken.is_empty() {
+                cursor.sweep += 1;
+            }
         }
         if let Some(((table, key), _)) = taken.iter().last() {
             (cursor.table, cursor.key) = (table, key.to_vec());
@@ -225,12 +237,11 @@ impl<'t> Writer<'t> {
             let first = journal.first().or_fault(READING)?;
             let first = first.map(|(_, record)| decode(record.value()));
             match first.transpose()? {
-                // Once the cursor has gone a full sweep beyond a record's cursor, all rows of that
-                // record are merged.
-                Some(Record { cursor, .. }) if current.has_passed(cursor.key(), &cursor) => {}
+                Some(record) if current.has_lapped(&record.cursor) => {
+                    journal.pop_first().or_fault(WRITING)?;
+                }
                 Some(_) | None => return Ok(()),
             }
-            journal.pop_first().or_fault(WRITING)?;
         }
     }
 
@@ -246,6 +257,8 @@ impl<'t> Writer<'t> {
             // The removed record may have been the last, which has the current cursor. So `flush`
             // must write a record even if no change remains.
             self.must_write_cursor = true;
+            // The kept changes are recorded with the current cursor. It has not passed their keys
+            // yet, so they stay due in the same sweep.
             for change in record.changes {
                 if !self.rows.cursor.has_passed(change.key(), &record.cursor) {
                     self.append(change, JOINED_BYTES)?;

@@ -129,10 +129,10 @@ pub struct IdentityFileClusterMember {
 pub struct ExpectedProgress {
     /// Number of times that the server has started.
     pub starts: u64,
-    /// Random number that the server chose at its last start; 0 if unknown. Two servers that run
-    /// with copies of the same data directory have different numbers.
+    /// Start mark (a random number) of the server's last start; 0 if unknown. Two servers that run
+    /// with copies of the same data directory have different marks.
     pub mark: u64,
-    /// Random numbers of the starts before the last one. An older copy of the data directory has
+    /// Start marks of the starts before the last one. An older copy of the data directory has
     /// others, however often it is started.
     #[serde(default)]
     pub earlier_marks: StartMarks,
@@ -222,27 +222,31 @@ impl DataDirError {
     }
 }
 
-/// Adds the path to a disk error, and for some errors the cause: the owner of a file, or the limit
-/// of open files.
+/// Adds the path to a disk error, and its likely cause if one is known.
 fn with_cause(path: &Path, error: &io::Error) -> io::Error {
     let shown = path.display();
-    let cause = if error.kind() == io::ErrorKind::PermissionDenied {
-        let uid = geteuid().as_raw();
-        find_foreign_file(path, uid).map(|(path, owner)| {
-            let path = path.display();
-            format!("{path} belongs to user {owner}, but the server runs as user {uid}")
-        })
-    } else {
-        (error.raw_os_error() == Some(Errno::MFILE.raw_os_error())).then(|| {
-            let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-            format!(
-                "this process is limited to {limit} open files; set the limit with LimitNOFILE= in its unit, or with \
-                 ulimit -n"
-            )
-        })
-    };
-    let cause = cause.map_or(String::new(), |cause| format!(" ({cause})"));
+    let cause = likely_cause(path, error).map_or(String::new(), |cause| format!(" ({cause})"));
     io::Error::new(error.kind(), format!("{shown}: {error}{cause}"))
+}
+
+/// Explains a disk error by a file with another owner, or by the limit of open files.
+fn likely_cause(path: &Path, error: &io::Error) -> Option<String> {
+    if error.kind() == io::ErrorKind::PermissionDenied {
+        let uid = geteuid().as_raw();
+        let (path, owner) = find_foreign_file(path, uid)?;
+        let path = path.display();
+        return Some(format!(
+            "{path} belongs to user {owner}, but the server runs as user {uid}"
+        ));
+    }
+    if error.raw_os_error() == Some(Errno::MFILE.raw_os_error()) {
+        let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        return Some(format!(
+            "this process is limited to {limit} open files; set the limit with LimitNOFILE= in its unit, or with \
+             ulimit -n"
+        ));
+    }
+    None
 }
 
 /// Finds a file or folder at or below `path` that does not belong to `user`. Returns its path and
@@ -253,8 +257,10 @@ fn find_foreign_file(path: &Path, user: u32) -> Option<(PathBuf, u32)> {
     if metadata.uid() != user {
         return Some((path.to_owned(), metadata.uid()));
     }
-    let folder = metadata.is_dir().then(|| fs::read_dir(path).ok())??;
-    let mut below = folder.filter_map(Result::ok);
+    if !metadata.is_dir() {
+        return None;
+    }
+    let mut below = fs::read_dir(path).ok()?.filter_map(Result::ok);
     below.find_map(|entry| find_foreign_file(&entry.path(), user))
 }
 
@@ -345,6 +351,7 @@ impl DataDirectory {
         let written = file
             .write_all(&[0x51; 1 << 20])
             .and_then(|()| fsync::sync_data(&file));
+        // Measure the free space while the test file exists, and remove it even if writing failed.
         let free = self.free_bytes();
         drop(file);
         self.remove(name)?;
@@ -481,7 +488,7 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
     let stored_checksum = value.as_object_mut().and_then(|map| map.remove(CHECKSUM));
     let identity: ServerIdentity = serde_json::from_value(value.clone())?;
     // Whether the stored checksum matches the content, with `version` as its format version.
-    let was_written_as = |version: u32| {
+    let checksum_matches_as = |version: u32| {
         let mut value = value.clone();
         if let Some(stored) = value.get_mut("format_version") {
             *stored = version.into();
@@ -492,9 +499,9 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
     // the checksum matches once a supported version is put in its place, the version number itself
     // is damaged.
     let is_damaged = if DIRECTORY_FORMATS.supports(identity.format_version) {
-        !was_written_as(identity.format_version)
+        !checksum_matches_as(identity.format_version)
     } else {
-        (DIRECTORY_FORMATS.oldest..=DIRECTORY_FORMATS.newest).any(was_written_as)
+        (DIRECTORY_FORMATS.oldest..=DIRECTORY_FORMATS.newest).any(checksum_matches_as)
     };
     if is_damaged {
         let checksum = checksum(&value);
@@ -661,10 +668,12 @@ impl Disk for DataDirectory {
             return Err(error_at("", why));
         }
         metadata(LOG)?;
-        // The running server keeps using the state file after it has set it aside.
-        let set_aside = || metadata(DAMAGED_STATE).or_else(|_| metadata(DIFFERING_STATE));
-        metadata(STATE).or_else(|why| set_aside().map_err(|_| why))?;
-        Ok(())
+        // The running server keeps using the state file after it has renamed it to one of these.
+        let is_set_aside = || metadata(DAMAGED_STATE).is_ok() || metadata(DIFFERING_STATE).is_ok();
+        match metadata(STATE) {
+            Err(why) if !is_set_aside() => Err(why),
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 }
 

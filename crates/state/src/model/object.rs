@@ -180,21 +180,23 @@ pub(crate) fn list(
     limits: SearchPageLimits,
     mut matches: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
 ) -> Result<(Vec<DirectoryObject>, Option<ObjectId>), Fault> {
+    // Each arm ends the page at a limit before it reads the next object. A scan continues while its
+    // callback returns true.
     let mut page = SearchPageBuilder::new(after, limits);
-    let read = |value: &[u8]| Ok((decode(value)?, value.len()));
+    let with_size = |value: &[u8]| Ok((decode(value)?, value.len()));
     match source {
         // This function does not use the search index, so `Prefiltered` means a full scan here.
         SearchCandidateSource::All | SearchCandidateSource::Prefiltered(_) => {
             let after = after.as_ref().map(|id| id.as_bytes().as_slice());
             rows.scan(&TABLE.raw, after, |_, value| {
-                Ok(!page.is_full() && page.offer(decode(value)?, value.len(), &mut matches)?)
+                Ok(!page.end_if_full() && page.offer(decode(value)?, value.len(), &mut matches)?)
             })?;
         }
         SearchCandidateSource::Indexed(key) => index::scan(rows, key, after, |id| {
-            if page.is_full() {
+            if page.end_if_full() {
                 return Ok(false);
             }
-            match rows.get(&TABLE.raw, id.as_bytes(), read)? {
+            match rows.get(&TABLE.raw, id.as_bytes(), with_size)? {
                 Some((object, bytes)) => page.offer(object, bytes, &mut matches),
                 None => Err(Fault::new("reading the index", "an object is missing")),
             }
@@ -202,10 +204,10 @@ pub(crate) fn list(
         SearchCandidateSource::Ids(ids) => {
             let start = after.map_or(0, |after| ids.partition_point(|id| *id <= after));
             for id in &ids[start..] {
-                if page.is_full() {
+                if page.end_if_full() {
                     break;
                 }
-                if let Some((object, bytes)) = rows.get(&TABLE.raw, id.as_bytes(), read)?
+                if let Some((object, bytes)) = rows.get(&TABLE.raw, id.as_bytes(), with_size)?
                     && !page.offer(object, bytes, &mut matches)?
                 {
                     break;
@@ -220,6 +222,7 @@ pub(crate) fn list(
 struct SearchPageBuilder {
     limits: SearchPageLimits,
     objects: Vec<DirectoryObject>,
+    /// Stored size of the matches. `objects_read` and `bytes_read` also count the other objects.
     bytes: usize,
     objects_read: usize,
     bytes_read: usize,
@@ -241,9 +244,9 @@ impl SearchPageBuilder {
         }
     }
 
-    /// Returns true if the page has reached a limit, and records that in `has_more`. So call it
-    /// only when there is another object to read.
-    fn is_full(&mut self) -> bool {
+    /// Ends the page if it has reached a limit, and returns whether it has. Call it only when there
+    /// is another object to read, because a page that ends here promises a next one.
+    fn end_if_full(&mut self) -> bool {
         self.has_more = self.objects_read == self.limits.objects_read
             || self.bytes_read >= self.limits.bytes_read
             || self.objects.len() == self.limits.objects;
@@ -261,8 +264,8 @@ impl SearchPageBuilder {
         let id = object.id;
         if matches(&object)? {
             self.bytes += bytes;
-            self.has_more = self.bytes > self.limits.bytes && !self.objects.is_empty();
-            if self.has_more {
+            if self.bytes > self.limits.bytes && !self.objects.is_empty() {
+                self.has_more = true;
                 return Ok(false);
             }
             self.objects.push(object);

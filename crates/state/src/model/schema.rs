@@ -33,14 +33,14 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
 pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
     let mut schema = Schema::default();
     rows.scan(&TABLE, None, |key, value| {
-        let row = decode(key, value)?;
-        if schema.name_holder(&row.name).is_some() {
+        let attribute = decode(key, value)?;
+        if schema.name_holder(&attribute.name).is_some() {
             return Err(Fault::new(READING, "two attributes have the same name"));
         }
         if schema.custom_attributes().len() == DirectoryLimit::SiteAttributes.max() {
             return Err(Fault::new(READING, "there are too many attributes"));
         }
-        schema = schema.with(row);
+        schema = schema.with(attribute);
         Ok(true)
     })?;
     Ok(schema)
@@ -70,16 +70,16 @@ pub(crate) fn for_object(
     let numbers = object.attributes.keys();
     for number in numbers.filter(|number| number.is_custom()) {
         let key = number.0.to_be_bytes();
-        if let Some(row) = rows.get(&TABLE, &key, |value| decode(&key, value))? {
-            schema = schema.with(row);
+        if let Some(attribute) = rows.get(&TABLE, &key, |value| decode(&key, value))? {
+            schema = schema.with(attribute);
         }
     }
     Ok(schema)
 }
 
-pub(crate) fn put(batch: &mut TableWriteBatch<'_>, row: &SchemaAttribute) -> Result<(), Fault> {
-    let value = encode_as::<proto::AttributeRow>(&AttributeProperties::from_attribute(row));
-    batch.insert(&TABLE, &row.number.0.to_be_bytes(), &value)
+pub(crate) fn put(batch: &mut TableWriteBatch<'_>, custom: &SchemaAttribute) -> Result<(), Fault> {
+    let value = encode_as::<proto::AttributeRow>(&AttributeProperties::from_attribute(custom));
+    batch.insert(&TABLE, &custom.number.0.to_be_bytes(), &value)
 }
 
 fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
@@ -99,6 +99,8 @@ stored_struct! {
     }
 }
 
+// For each type, the first closure stores it and the second loads it. A `Definition` is stored as
+// its `AttributeProperties`, which `Definition::new` validates when they are loaded.
 stored! {
     Definition as proto::AttributeRow:
         |definition| definition.properties().store(), |field| Self::new(load(field)?).or_fault(READING);

@@ -1,9 +1,13 @@
 //! Index in memory for searches by parts of names, and for changes since a time or revision.
 //!
-//! The index has a *row* for each object, with its names and the time of its last change. Up to 64
-//! rows form a *block*, and a *span* is a run of blocks that are checked at once. A *signature* is
-//! a Bloom filter of the texts of a row. *Variants* are values that LDAP considers equal to a text
-//! with another key in the stored indexes. A search reads the index in *steps* of bounded work.
+//! The index has a row for each object, with its names and the time of its last change. The rows
+//! are sorted by id, in blocks of up to 64 (`block.rs`). A Bloom filter of each row's texts, its
+//! *signature*, rules out most rows cheaply. The index also lists *variants*: values that LDAP
+//! considers equal to a text, but that the stored indexes have under another key.
+//!
+//! A search reads the index in steps of bounded work. [`SearchIndex::step`] first applies recent
+//! writes (`catch_up`), then indexes more objects if it has to (`fill`), and then collects the
+//! candidates.
 //!
 //! The index is derived from the objects, and is not part of the storage format or the digest. The
 //! first search that needs it builds it instead of scanning, so it costs nothing at startup or on
@@ -38,8 +42,8 @@ use crate::engine::read_view::ReadView;
 
 /// Number of changed objects that are remembered for older readers.
 const RECENT_MAX: usize = 4_096;
-/// Work after which a step ends. Each condition that is checked for a span counts as 1, and so does
-/// each row whose texts are compared. That takes about 0.2 ms.
+/// Work after which a step ends. Each condition that is checked for a [`Span`] of blocks counts as
+/// 1, and so does each row whose texts are compared. That takes about 0.2 ms.
 const WORK_MAX: usize = 4_096;
 /// Number of candidates after which a step ends.
 const CANDIDATES_MAX: usize = 256;
@@ -48,7 +52,7 @@ const CANDIDATES_MAX: usize = 256;
 const FEW_CHANGES: usize = 16;
 /// An id that sorts before those of all objects.
 const BEFORE_ALL: ObjectId = ObjectId::from_bytes([0; 16]);
-/// A `floor` that no reader reaches, which disables the index.
+/// A revision that no reader reaches. As `oldest_served`, it disables the index.
 const NEVER: Revision = Revision(u64::MAX);
 
 #[derive(Debug)]
@@ -67,12 +71,13 @@ struct Content {
     /// Size of the blocks, without their signatures.
     block_bytes: usize,
     extent: Extent,
-    /// The last changed objects, each with the last revision of its batch, the oldest first.
+    /// The last changed objects, each with the last revision of its batch, the oldest first. Their
+    /// rows may be too new for an older reader, who therefore gets them as extra candidates.
     recent: VecDeque<(Revision, ObjectId)>,
     /// The changes that are not applied to the blocks yet, in the same form as `recent`.
     pending: VecDeque<(Revision, ObjectId)>,
     /// The oldest revision whose readers may use the index. For older ones, `recent` is incomplete.
-    floor: Revision,
+    oldest_served: Revision,
 }
 
 /// Which objects have been indexed so far.
@@ -101,9 +106,9 @@ impl SearchIndex {
         }
     }
 
-    /// Empties the index. Only readers at `floor` or later may use it; with `None`, no reader may.
-    pub(crate) fn reset(&self, floor: Option<Revision>) {
-        *self.content.write() = Content::empty(floor.unwrap_or(NEVER));
+    /// Empties the index. Only readers at `oldest_served` or later may use it; with `None`, none.
+    pub(crate) fn reset(&self, oldest_served: Option<Revision>) {
+        *self.content.write() = Content::empty(oldest_served.unwrap_or(NEVER));
     }
 
     /// Records the objects that a write batch has changed. Call it before any reader can see the
@@ -117,14 +122,14 @@ impl SearchIndex {
         // applying them.
         let is_outdated = content.pending.len() > content.blocks.len() * ROWS_MAX + RECENT_MAX;
         // A batch that recorded no log position has the revision `NEVER`. No reader can tell
-        // whether its view has that batch, so the index is disabled.
+        // whether its view has that batch, so the index is emptied, and that revision disables it.
         if is_outdated || revision == NEVER {
             *content = Content::empty(revision);
         }
         // An unused index does not record changes, so it can never serve readers from before this
         // batch.
         if content.extent == Extent::Unused {
-            content.floor = content.floor.max(revision);
+            content.oldest_served = content.oldest_served.max(revision);
             return;
         }
         for id in changed {
@@ -133,7 +138,7 @@ impl SearchIndex {
             if content.recent.len() > RECENT_MAX
                 && let Some((forgotten, _)) = content.recent.pop_front()
             {
-                content.floor = content.floor.max(forgotten);
+                content.oldest_served = content.oldest_served.max(forgotten);
             }
         }
     }
@@ -161,7 +166,7 @@ impl SearchIndex {
             self.fill(view, revision, reads_max)?;
         }
         let content = self.content.read();
-        let is_usable = revision >= content.floor && content.extent.extends_past(after);
+        let is_usable = revision >= content.oldest_served && content.extent.extends_past(after);
         Ok(is_usable.then(|| content.candidates(prefilter, after, revision)))
     }
 
@@ -201,25 +206,28 @@ impl SearchIndex {
         let revision = view.revision()?;
         let is_current = self.catch_up(view, revision, FEW_CHANGES)?;
         let content = self.content.read();
-        let is_usable = is_current && revision >= content.floor && content.extent == Extent::All;
+        let is_usable =
+            is_current && revision >= content.oldest_served && content.extent == Extent::All;
         Ok(is_usable.then(|| read(&content, revision)))
     }
 
-    /// Applies up to `limit` of the pending changes that the view has. Returns false if more are
-    /// left.
+    /// Applies up to `limit` of the pending changes that the view has. Returns false if more of
+    /// them are left, so that the reader cannot use the blocks yet. True does not mean that the
+    /// index serves this reader: the caller also checks `oldest_served`.
     fn catch_up(&self, view: &ReadView, revision: Revision, limit: usize) -> Result<bool, Fault> {
         let content = self.content.read();
         let due = content
             .pending
             .iter()
-            .take_while(|(changed, _)| *changed <= revision);
+            .take_while(|(changed_at, _)| *changed_at <= revision);
         let due: Vec<_> = due.take(limit).copied().collect();
         // A reader that is too old scans anyway.
-        if due.is_empty() || revision < content.floor {
+        if due.is_empty() || revision < content.oldest_served {
             return Ok(true);
         }
         // Writes and other searches continue while the objects are read.
         drop(content);
+        // A deleted object has no row, and its `None` removes the old one.
         let mut rows = Vec::new();
         for (_, id) in &due {
             let object = object::find(view.rows(), id)?;
@@ -237,16 +245,14 @@ impl SearchIndex {
             content.pending.shrink_to(RECENT_MAX);
         }
         self.enforce_limit(&mut content);
-        Ok(content
-            .pending
-            .front()
-            .is_none_or(|(changed, _)| *changed > revision))
+        let next = content.pending.front();
+        Ok(next.is_none_or(|(changed_at, _)| *changed_at > revision))
     }
 
     /// Extends the index by the next `limit` objects of the view, in the order of their ids.
     fn fill(&self, view: &ReadView, revision: Revision, limit: usize) -> Result<(), Fault> {
         let mut content = self.content.write();
-        if revision < content.floor {
+        if revision < content.oldest_served {
             return Ok(());
         }
         if content.extent == Extent::Unused {
@@ -264,7 +270,7 @@ impl SearchIndex {
 
         let mut content = self.content.write();
         // While the lock was released, the index may have been reset or filled by another search.
-        if revision < content.floor || content.extent != Extent::Until(from) {
+        if revision < content.oldest_served || content.extent != Extent::Until(from) {
             return Ok(());
         }
         // An object that has changed after this view gets its row from `catch_up`. The row read
@@ -312,9 +318,9 @@ impl Extent {
 }
 
 impl Content {
-    fn empty(floor: Revision) -> Self {
+    fn empty(oldest_served: Revision) -> Self {
         Self {
-            floor,
+            oldest_served,
             ..Self::default()
         }
     }
@@ -329,7 +335,7 @@ impl Content {
             .set(*id, row.as_ref().map_or(&[], |row| &row.variants));
         // A row is replaced by removing the old one, if any, and inserting the new one. `at` is the
         // position of the block in the index, and `position` that of the row in the block.
-        let mut at = self.blocks.partition_point(|block| block.last_id() < *id);
+        let at = self.blocks.partition_point(|block| block.last_id() < *id);
         if let Some(block) = self.blocks.get_mut(at)
             && let Ok(position) = block.ids().binary_search(id)
         {
@@ -344,7 +350,7 @@ impl Content {
             }
         }
         let Some(row) = row else { return };
-        at = self.make_room(at, id);
+        let at = self.make_room(at, id);
         let block = &mut self.blocks[at];
         let position = block.ids().partition_point(|other| other < id);
         self.block_bytes -= block.bytes();
@@ -376,25 +382,40 @@ impl Content {
         }
     }
 
-    /// The objects that have changed after `revision`. Complete only if that is at least `floor`.
+    /// The objects that have changed after `revision`. Incomplete if it precedes `oldest_served`.
     fn changed_since(&self, revision: Revision) -> impl Iterator<Item = ObjectId> {
         let newer = self.recent.iter().rev();
-        newer.map_while(move |(changed, id)| (*changed > revision).then_some(*id))
+        newer.map_while(move |(changed_at, id)| (*changed_at > revision).then_some(*id))
     }
 
     /// Computes one step: the ids after `after` that may match for a reader at `revision`.
     fn candidates(&self, prefilter: &Prefilter, after: ObjectId, revision: Revision) -> Step {
-        // The step ends at the last indexed id, or earlier if it reaches one of its limits.
-        let mut until = match self.extent {
+        let scanned = self.scan_blocks(prefilter, after);
+        let indexed_until = match self.extent {
             Extent::Until(end) => Some(end),
             Extent::Unused | Extent::All => None,
         };
+        // The step ends where the scan has stopped or the index ends, whichever is first.
+        let until = scanned.until.into_iter().chain(indexed_until).min();
+        let mut ids = scanned.ids;
+        // The blocks cannot rule out objects with a matching variant, nor objects whose rows may be
+        // newer than the reader.
+        ids.extend(self.variants.holders(&prefilter.key_terms));
+        ids.extend(self.changed_since(revision));
+        ids.retain(|id| *id > after && until.is_none_or(|end| *id <= end));
+        let ids = sorted_set(ids);
+        Step { ids, until }
+    }
+
+    /// Collects the ids that pass the prefilter, until [`CANDIDATES_MAX`] or [`WORK_MAX`] is
+    /// reached. It checks whole blocks, so the first ids may precede `after`.
+    fn scan_blocks(&self, prefilter: &Prefilter, after: ObjectId) -> Step {
         let mut ids = Vec::new();
         let mut work = 0;
         let first_block = self
             .blocks
             .partition_point(|block| block.last_id() <= after);
-        'spans: for first in (first_block..self.blocks.len()).step_by(SPAN_BLOCKS) {
+        for first in (first_block..self.blocks.len()).step_by(SPAN_BLOCKS) {
             let span = Span {
                 first,
                 blocks: &self.blocks[first..self.blocks.len().min(first + SPAN_BLOCKS)],
@@ -410,17 +431,11 @@ impl Content {
                 let is_enough =
                     ids.len() >= CANDIDATES_MAX || (is_last_of_span && work >= WORK_MAX);
                 if is_enough && at + 1 < self.blocks.len() {
-                    until = Some(until.map_or(block.last_id(), |end| end.min(block.last_id())));
-                    break 'spans;
+                    let until = Some(block.last_id());
+                    return Step { ids, until };
                 }
             }
         }
-        // The blocks cannot rule out objects with a matching variant, nor objects whose rows may be
-        // newer than the reader.
-        ids.extend(self.variants.holders(&prefilter.key_terms));
-        ids.extend(self.changed_since(revision));
-        ids.retain(|id| *id > after && until.is_none_or(|end| *id <= end));
-        let ids = sorted_set(ids);
-        Step { ids, until }
+        Step { ids, until: None }
     }
 }

@@ -2,10 +2,18 @@
 //!
 //! There are two kinds of index. The *stored indexes* are tables of unique values, indexed values
 //! and memberships. The *search index* is in memory, and finds parts of names and recent changes.
-//! Both only propose *candidates*, on which the caller evaluates the filter. A `budget` is the
-//! number of ids that a search may still collect, and a *holder* is an object that has a certain
-//! value. A *variant* is a spelling that LDAP considers equal to a searched text, but that has
-//! another key in the stored indexes.
+//! Both only propose candidates, on which the caller evaluates the filter.
+//!
+//! The candidates are chosen in this order:
+//!
+//! 1. If the filter names its objects by ids or unique values, these are the candidates
+//!    (`required_lookup`).
+//! 2. Otherwise the search index and the stored indexes compete (`narrowest_source`).
+//! 3. The objects with a *variant* are added (`with_variants`): a spelling that LDAP considers
+//!    equal to a searched text, but that has another key in the stored indexes.
+//!
+//! A `budget` is the number of ids that a search may still collect. The *holders* of a value are
+//! the objects that have it.
 
 use quorid_directory::{
     AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, Schema, SearchFilter,
@@ -48,6 +56,8 @@ pub enum SearchCandidateSource {
     Prefiltered(Prefilter),
 }
 
+type Source = SearchCandidateSource;
+
 impl ReadView {
     /// Finds a set of objects that contains every match of a search filter, by the indexes. The
     /// filter must be [resolved](SearchFilter::resolved).
@@ -63,7 +73,7 @@ impl ReadView {
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Result<SearchCandidateSource, Fault> {
         let source = self.search_source(filter, is_visible)?;
-        if let SearchCandidateSource::Ids(ids) = &source
+        if let Source::Ids(ids) = &source
             && ids.len() > FEW_MEMBERS
         {
             // Listing the members pays only if they are not many more than the candidates.
@@ -81,13 +91,14 @@ impl ReadView {
                 .iter_mut()
                 .try_for_each(|filter| self.inline_members(filter, budget));
         }
+        // A group with more members than the budget keeps its condition, and uses up the budget.
         if let SearchFilter::MemberOf {
             group,
             at_any_depth: true,
         } = filter
             && *budget > 0
-            && let SearchCandidateSource::Ids(ids) =
-                candidates_of(self.members_at_any_depth(group, *budget)?, budget)
+            && let Source::Ids(ids) =
+                ids_or_scan(self.members_at_any_depth(group, *budget)?, budget)
         {
             *filter = SearchFilter::Ids(ids.into_iter().collect());
         }
@@ -100,7 +111,7 @@ impl ReadView {
         &self,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
-    ) -> Result<SearchCandidateSource, Fault> {
+    ) -> Result<Source, Fault> {
         let Some(lookup) = required_lookup(filter, self.schema(), is_visible) else {
             let source = self.narrowest_source(filter, is_visible)?;
             return self.with_variants(source, filter, is_visible);
@@ -108,9 +119,11 @@ impl ReadView {
         let mut id_budget = IDS_MAX;
         let source = self.stored_source(lookup, is_visible, &mut id_budget)?;
         let is_unique = || visible_unique_key(lookup, self.schema(), is_visible).is_some();
+        // Only the LDAP patterns that `key_terms` lists can have variants.
+        let may_have_variants = !lookup.key_terms(self.schema()).is_empty();
         // Variants are not added to the lookup of a unique value: logins take this path, and must
         // not wait for the search index to be filled.
-        if lookup.key_terms(self.schema()).is_empty() || is_unique() {
+        if !may_have_variants || is_unique() {
             return Ok(source);
         }
         self.with_variants(source, lookup, is_visible)
@@ -120,36 +133,37 @@ impl ReadView {
     /// texts than their keys do. The search index knows these objects.
     fn with_variants(
         &self,
-        source: SearchCandidateSource,
+        source: Source,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
-    ) -> Result<SearchCandidateSource, Fault> {
+    ) -> Result<Source, Fault> {
         let mut terms = filter.key_terms(self.schema());
         terms.retain(|term| is_visible(term.attribute));
         if terms.is_empty() {
             return Ok(source);
         }
+        // `None` means unknown: the search index is incomplete, or cannot serve this view.
         let holders = self.search_index.variant_holders(self, &terms)?;
         if holders.as_ref().is_some_and(Vec::is_empty) {
             return Ok(source);
         }
         let mut ids = match source {
-            SearchCandidateSource::All => return Ok(source),
-            SearchCandidateSource::Prefiltered(prefilter) => {
+            Source::All => return Ok(source),
+            Source::Prefiltered(prefilter) => {
                 let prefilter = prefilter.or_variants(terms);
-                return Ok(SearchCandidateSource::Prefiltered(prefilter));
+                return Ok(Source::Prefiltered(prefilter));
             }
-            SearchCandidateSource::Indexed(key) => self.indexed(&key)?,
-            SearchCandidateSource::Ids(ids) => ids,
+            Source::Indexed(key) => self.indexed(&key)?,
+            Source::Ids(ids) => ids,
         };
         // The search index cannot list the variants yet, so each page of the search asks it for
         // them.
         let Some(holders) = holders else {
             let prefilter = Prefilter::from_ids(ids).or_variants(terms);
-            return Ok(SearchCandidateSource::Prefiltered(prefilter));
+            return Ok(Source::Prefiltered(prefilter));
         };
         ids.extend(holders);
-        Ok(SearchCandidateSource::Ids(sorted_set(ids)))
+        Ok(Source::Ids(sorted_set(ids)))
     }
 
     /// Chooses between the search index and the stored indexes.
@@ -157,7 +171,7 @@ impl ReadView {
         &self,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
-    ) -> Result<SearchCandidateSource, Fault> {
+    ) -> Result<Source, Fault> {
         let mut id_budget = IDS_MAX;
         let mut lookup =
             |filter: &SearchFilter| self.stored_ids(filter, is_visible, &mut id_budget);
@@ -166,17 +180,14 @@ impl ReadView {
         };
         // This comes before the stored indexes, which may have to list a large group.
         if let Some(ids) = self.search_index.all_if_few(self, &prefilter)? {
-            return Ok(SearchCandidateSource::Ids(ids));
+            return Ok(Source::Ids(ids));
         }
         let source = self.stored_source(filter, is_visible, &mut id_budget)?;
+        // Use the search index to thin out many ids, or to avoid a full scan.
         Ok(match source {
-            SearchCandidateSource::Ids(ids) if ids.len() > FEW_IDS => {
-                SearchCandidateSource::Prefiltered(prefilter.among(ids))
-            }
-            SearchCandidateSource::All => SearchCandidateSource::Prefiltered(prefilter),
-            stored @ (SearchCandidateSource::Ids(_)
-            | SearchCandidateSource::Indexed(_)
-            | SearchCandidateSource::Prefiltered(_)) => stored,
+            Source::Ids(ids) if ids.len() > FEW_IDS => Source::Prefiltered(prefilter.among(ids)),
+            Source::All => Source::Prefiltered(prefilter),
+            stored @ (Source::Ids(_) | Source::Indexed(_) | Source::Prefiltered(_)) => stored,
         })
     }
 
@@ -188,13 +199,9 @@ impl ReadView {
         budget: &mut usize,
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
         Ok(match self.stored_source(filter, is_visible, budget)? {
-            SearchCandidateSource::Indexed(key) if *budget > 0 => {
-                Some(charge_budget(self.indexed(&key)?, budget))
-            }
-            SearchCandidateSource::Ids(ids) => Some(ids),
-            SearchCandidateSource::All
-            | SearchCandidateSource::Indexed(_)
-            | SearchCandidateSource::Prefiltered(_) => None,
+            Source::Indexed(key) if *budget > 0 => Some(charge_budget(self.indexed(&key)?, budget)),
+            Source::Ids(ids) => Some(ids),
+            Source::All | Source::Indexed(_) | Source::Prefiltered(_) => None,
         })
     }
 
@@ -205,37 +212,9 @@ impl ReadView {
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
         budget: &mut usize,
-    ) -> Result<SearchCandidateSource, Fault> {
-        // First try the indexes that answer the filter as a whole: a unique value, a list of ids,
-        // an indexed value, any value of an indexed attribute, and a prefix.
-        if let Some(key) = visible_unique_key(filter, self.schema(), is_visible) {
-            let owner = self.unique_value_owner(&key)?;
-            return Ok(SearchCandidateSource::Ids(owner.into_iter().collect()));
-        }
-        if let Some(ids) = filter.required_ids() {
-            return Ok(SearchCandidateSource::Ids(ids.iter().copied().collect()));
-        }
-        if let Some(key) = filter.index_key(self.schema())
-            && is_visible(key.attribute)
-        {
-            return Ok(SearchCandidateSource::Indexed(key));
-        }
-        if let Some(attribute) = filter.indexed_attribute(self.schema())
-            && is_visible(attribute)
-            && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*budget))?
-        {
-            return Ok(SearchCandidateSource::Ids(charge_budget(ids, budget)));
-        }
-        if let Some((attribute, prefix)) = filter.index_prefix(self.schema())
-            && is_visible(attribute)
-        {
-            let limit = HOLDERS_MAX.min(*budget);
-            // Reading one more than `limit` shows whether the list is complete.
-            let holders = self.holders_with_prefix(attribute, prefix, limit + 1)?;
-            let ids = charge_budget(holders, budget);
-            if ids.len() <= limit {
-                return Ok(SearchCandidateSource::Ids(sorted_set(ids)));
-            }
+    ) -> Result<Source, Fault> {
+        if let Some(source) = self.direct_source(filter, is_visible, budget)? {
+            return Ok(source);
         }
         // Otherwise it depends on the kind of filter. For `And`, the candidates of any one part
         // suffice. For `Or`, those of all parts are needed.
@@ -243,37 +222,35 @@ impl ReadView {
             SearchFilter::And(filters) => {
                 for filter in filters {
                     let source = self.stored_source(filter, is_visible, budget)?;
-                    if source != SearchCandidateSource::All {
+                    if source != Source::All {
                         return Ok(source);
                     }
                 }
-                SearchCandidateSource::All
+                Source::All
             }
             SearchFilter::Or(filters) => {
                 let mut all = Vec::new();
                 for filter in filters {
                     match self.stored_ids(filter, is_visible, budget)? {
                         Some(mut ids) => all.append(&mut ids),
-                        None => return Ok(SearchCandidateSource::All),
+                        None => return Ok(Source::All),
                     }
                 }
-                SearchCandidateSource::Ids(sorted_set(all))
+                Source::Ids(sorted_set(all))
             }
             SearchFilter::MemberOf { group, .. } if *budget > 0 => {
-                candidates_of(self.members_at_any_depth(group, *budget)?, budget)
+                ids_or_scan(self.members_at_any_depth(group, *budget)?, budget)
             }
             SearchFilter::Kinds(kinds) if *kinds == ObjectKind::GROUPS && *budget > 0 => {
-                candidates_of(self.holders_of_unique(GROUP_NAME, *budget)?, budget)
+                ids_or_scan(self.holders_of_unique(GROUP_NAME, *budget)?, budget)
             }
             SearchFilter::Present { attribute }
                 if is_visible(*attribute) && self.is_unique(*attribute) =>
             {
                 let ids = self.holders_of_unique(*attribute, HOLDERS_MAX.min(*budget))?;
-                ids.map_or(SearchCandidateSource::All, |ids| {
-                    SearchCandidateSource::Ids(charge_budget(ids, budget))
-                })
+                ids.map_or(Source::All, |ids| Source::Ids(charge_budget(ids, budget)))
             }
-            SearchFilter::Undefined => SearchCandidateSource::Ids(Vec::new()),
+            SearchFilter::Undefined => Source::Ids(Vec::new()),
             SearchFilter::Not(_)
             | SearchFilter::Equal { .. }
             | SearchFilter::Like { .. }
@@ -288,8 +265,49 @@ impl ReadView {
             | SearchFilter::MemberOf { .. }
             | SearchFilter::InAnyGroup
             | SearchFilter::InAnyOf(_)
-            | SearchFilter::HasMember { .. } => SearchCandidateSource::All,
+            | SearchFilter::HasMember { .. } => Source::All,
         })
+    }
+
+    /// The candidates for a filter that one read of a stored index answers. Tries a unique value, a
+    /// list of ids, an indexed value, any value of an indexed attribute, and a prefix.
+    fn direct_source(
+        &self,
+        filter: &SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+        budget: &mut usize,
+    ) -> Result<Option<Source>, Fault> {
+        if let Some(key) = visible_unique_key(filter, self.schema(), is_visible) {
+            let owner = self.unique_value_owner(&key)?;
+            return Ok(Some(Source::Ids(owner.into_iter().collect())));
+        }
+        if let Some(ids) = filter.required_ids() {
+            return Ok(Some(Source::Ids(ids.iter().copied().collect())));
+        }
+        if let Some(key) = filter.index_key(self.schema())
+            && is_visible(key.attribute)
+        {
+            return Ok(Some(Source::Indexed(key)));
+        }
+        if let Some(attribute) = filter.indexed_attribute(self.schema())
+            && is_visible(attribute)
+            && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*budget))?
+        {
+            return Ok(Some(Source::Ids(charge_budget(ids, budget))));
+        }
+        if let Some((attribute, prefix)) = filter.index_prefix(self.schema())
+            && is_visible(attribute)
+        {
+            let limit = HOLDERS_MAX.min(*budget);
+            // Reading one more than `limit` shows whether the list is complete. The budget pays for
+            // the ids even if it is not.
+            let holders = self.holders_with_prefix(attribute, prefix, limit + 1)?;
+            let ids = charge_budget(holders, budget);
+            if ids.len() <= limit {
+                return Ok(Some(Source::Ids(sorted_set(ids))));
+            }
+        }
+        Ok(None)
     }
 
     /// The ids of all objects with a unique attribute, in order. `None` if there are more than
@@ -346,12 +364,12 @@ fn visible_unique_key(
 
 /// Uses these ids as candidates. `None` means that there were too many: the search then reads all
 /// objects, and the budget is set to 0.
-fn candidates_of(ids: Option<Vec<ObjectId>>, budget: &mut usize) -> SearchCandidateSource {
+fn ids_or_scan(ids: Option<Vec<ObjectId>>, budget: &mut usize) -> Source {
     match ids {
-        Some(ids) => SearchCandidateSource::Ids(charge_budget(ids, budget)),
+        Some(ids) => Source::Ids(charge_budget(ids, budget)),
         None => {
             *budget = 0;
-            SearchCandidateSource::All
+            Source::All
         }
     }
 }

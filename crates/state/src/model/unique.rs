@@ -35,9 +35,6 @@ pub(crate) const TABLE: Table<UniqueValueKey, ObjectId> =
 /// `check_whole` counts them.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let id = object_id(value)?;
-    let is_permanent_number =
-        |key: UniqueValueKey| key.is_never_reused(Schema::builtin()) && number_of(&key).is_some();
-    let is_permanent = unique_key(key).is_some_and(is_permanent_number);
     let Some(holder) = object::find(batch, &id)? else {
         // The object may be deleted. Tombstones are loaded later, so this cannot be checked yet.
         return Ok(());
@@ -45,9 +42,11 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let schema = schema::for_object(batch, &holder)?;
     let mut keys = holder.unique_keys(&schema);
     let is_current = keys.any(|(unique, _)| row_key(&unique) == key);
-    let may_be_reserved = unique_key(key).is_some_and(|key| key.attribute == LOGIN_NAME);
+    // A reserved username and an earlier POSIX number still point to their last owner.
+    let may_be_former_value =
+        unique_key(key).is_some_and(|key| key.attribute == LOGIN_NAME || is_permanent_number(&key));
     let why = "a unique value points to an object that does not have it";
-    ensure_valid(is_current || is_permanent || may_be_reserved, why)
+    ensure_valid(is_current || may_be_former_value, why)
 }
 
 /// Checks that every unique value of an object has a row in the index of unique values, and that
@@ -55,14 +54,16 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// assigned earlier.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let schema = &schema::read(view)?;
-    // Each row must be counted exactly once. Values that are never reused are left out here,
-    // because `permanent` counts their rows.
-    let mut values = 0;
+    // Each row belongs to exactly one of four counts, so a surplus row shows in their sum. `values`
+    // counts the values of existing objects, except the never reused ones, which are `permanent`.
+    let mut values: u64 = 0;
     view.scan(&object::TABLE.raw, None, |_, object| {
         let object = object::decode(object)?;
         let id = object.id;
         for (key, _) in object.unique_keys(schema) {
-            values += u64::from(!key.is_never_reused(schema));
+            if !key.is_never_reused(schema) {
+                values += 1;
+            }
             if TABLE.get(view, &key)? != Some(id) {
                 return inconsistent(format!("a unique value of {id} does not point to it"));
             }
@@ -70,8 +71,9 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         Ok(true)
     })?;
     let mut permanent = 0;
-    for row in schema.rows().iter().filter(|row| row.never_reused) {
-        scan(view, row.number, None, |_| {
+    let attributes = schema.rows().iter();
+    for attribute in attributes.filter(|attribute| attribute.never_reused) {
+        scan(view, attribute.number, None, |_| {
             permanent += 1;
             Ok(true)
         })?;
@@ -88,18 +90,18 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Calls `holder` for the object of each value of a unique attribute, in the order of the values'
-/// keys, until `holder` returns false. Begins after the key `after`.
+/// Calls `visit` with the holder of each value of a unique attribute, in the order of the values'
+/// keys, until `visit` returns false. Begins after the key `after`.
 pub(crate) fn scan(
     rows: &impl StateTableReader,
     attribute: AttributeNumber,
     after: Option<&UniqueValueKey>,
-    mut holder: impl FnMut(ObjectId) -> Result<bool, Fault>,
+    mut visit: impl FnMut(ObjectId) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
     let prefix = attribute.0.to_be_bytes();
     let after = after.map_or_else(|| prefix.to_vec(), row_key);
     rows.scan(&TABLE.raw, Some(&after), |key, id| {
-        Ok(key.starts_with(&prefix) && holder(object_id(id)?)?)
+        Ok(key.starts_with(&prefix) && visit(object_id(id)?)?)
     })
 }
 
@@ -140,13 +142,14 @@ impl ReadView {
     }
 }
 
-/// Returns the attribute value in a key of the index of unique values, if that value is a number.
-fn number_of(key: &UniqueValueKey) -> Option<u64> {
-    let number = u64::from_be_bytes(key.key.as_slice().try_into().ok()?);
-    let syntax = Schema::builtin().by_number(key.attribute)?.syntax;
-    syntax
-        .accepts(&AttributeValue::Number(number))
-        .then_some(number)
+/// Whether a key is a valid number of an attribute whose values are never reused (a POSIX number).
+fn is_permanent_number(key: &UniqueValueKey) -> bool {
+    let Ok(bytes) = key.key.as_slice().try_into() else {
+        return false;
+    };
+    let number = AttributeValue::Number(u64::from_be_bytes(bytes));
+    let attribute = Schema::builtin().by_number(key.attribute);
+    attribute.is_some_and(|attribute| attribute.never_reused && attribute.syntax.accepts(&number))
 }
 
 /// Decodes the key of a row in the index of unique values, as [`row_key`] encoded it.

@@ -20,11 +20,12 @@ pub(crate) struct Touched(Mutex<Entries>);
 #[derive(Debug, Default)]
 struct Entries {
     /// Entries of this revision and earlier ones may have been dropped.
-    floor: Revision,
+    dropped_until: Revision,
     objects: VecDeque<(Revision, ObjectId)>,
 }
 
-/// The object whose status an event may change.
+/// The object whose deprovisioning status an event may change. A checklist counts only if its user
+/// has left, and a copy is what is known about an object at a SCIM target.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "few events concern a departure"
@@ -54,16 +55,16 @@ impl Touched {
             if entries.objects.len() == ENTRIES_MAX
                 && let Some((forgotten, _)) = entries.objects.pop_front()
             {
-                entries.floor = forgotten;
+                entries.dropped_until = forgotten;
             }
             entries.objects.push_back((revision, *id));
         }
     }
 
     /// Forgets everything up to a revision, at which a snapshot replaces the state.
-    pub(crate) fn reset(&self, floor: Revision) {
+    pub(crate) fn reset(&self, dropped_until: Revision) {
         *self.0.lock() = Entries {
-            floor,
+            dropped_until,
             objects: VecDeque::new(),
         };
     }
@@ -72,13 +73,15 @@ impl Touched {
         let entries = self.0.lock();
         let newest = entries.objects.iter().rev();
         let newer = newest.take_while(|(at, _)| *at > revision);
-        (entries.floor <= revision).then(|| newer.map(|(_, id)| *id).collect())
+        let is_complete = entries.dropped_until <= revision;
+        is_complete.then(|| newer.map(|(_, id)| *id).collect())
     }
 }
 
 impl ReadView {
     /// A superset of the users whose checklist, accounts in apps, attributes or groups have changed
-    /// after `revision`, which this process must have read. `None` if too much has changed since.
+    /// after `revision`. `None` if too much has changed since. The list does not survive a restart,
+    /// so `revision` must be one that this process has read.
     #[must_use]
     pub fn touched_after(&self, revision: Revision) -> Option<BTreeSet<ObjectId>> {
         self.touched.after(revision)

@@ -44,7 +44,7 @@ struct Leaf {
     content: Vec<u8>,
 }
 
-/// A row's table, and the offsets of its key, its value and its end.
+/// A row's table, and the offsets of its key, its value and its end in `Leaf::content`.
 #[derive(Clone, Copy)]
 struct Slot {
     table: u16,
@@ -65,7 +65,8 @@ impl RowMap {
 
     pub(crate) fn get(&self, key: RowKey<'_>) -> Option<&[u8]> {
         let leaf = &self.leaves.get(self.leaf_for(key))?.leaf;
-        Some(leaf.row(leaf.slots[leaf.find(key).ok()?]).1)
+        let at = leaf.find(key).ok()?;
+        Some(leaf.row(leaf.slots[at]).1)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Row<'_>> {
@@ -101,6 +102,7 @@ impl RowMap {
         assert!(bytes <= ROW_BYTES_MAX);
         let mut index = self.leaf_for(key);
         let Some(Entry { leaf, .. }) = self.leaves.get(index) else {
+            // The map is empty, so this row begins its first leaf.
             return self.replace(0..0, [Leaf::from_sorted([(key, value)])]);
         };
         if leaf.has_no_room_for(bytes) {
@@ -215,6 +217,7 @@ impl Leaf {
         self.row(self.slots[0]).0
     }
 
+    /// Position of the slot with this key, or as `Err`, the position at which it would be inserted.
     fn find(&self, key: RowKey<'_>) -> Result<usize, usize> {
         self.slots
             .binary_search_by(|slot| self.row(*slot).0.cmp(&key))
@@ -224,26 +227,30 @@ impl Leaf {
         self.slots.len() == LEAF_ROWS || self.content.len() + bytes > CONTENT_BYTES
     }
 
-    /// Divides the rows between two new leaves. The second one is empty if the first has room for
-    /// all.
+    /// Divides the rows between two new leaves. This drops the bytes of removed rows, so the first
+    /// leaf may get all rows, and the second none.
     fn split(&self) -> [Self; 2] {
+        let at = self.split_point();
+        [
+            Self::from_sorted(self.rows(0).take(at)),
+            Self::from_sorted(self.rows(at)),
+        ]
+    }
+
+    /// Number of rows for the first leaf of a split, such that both have room for another row.
+    fn split_point(&self) -> usize {
+        // If the leaf is only out of slots, any half of the rows leaves enough bytes free.
+        if self.slots.len() == LEAF_ROWS && self.content.len() + ROW_BYTES_MAX <= CONTENT_BYTES {
+            return LEAF_ROWS / 2;
+        }
+        // Otherwise the first leaf takes rows until it is half full, and keeps a slot free.
         let mut bytes = 0;
-        // Split by size: the first leaf takes rows until it is half full, and keeps a slot free.
-        // Copying the rows also drops the bytes of removed ones.
         let in_first = self.slots.iter().take(LEAF_ROWS - 1).take_while(|slot| {
             let is_in_first_half = bytes < CONTENT_BYTES / 2;
             bytes += usize::from(slot.end - slot.key);
             is_in_first_half
         });
-        let at = match self.slots.len() {
-            // Split a leaf of many short rows by row count, unless long rows could fill one half.
-            LEAF_ROWS if self.content.len() + ROW_BYTES_MAX <= CONTENT_BYTES => LEAF_ROWS / 2,
-            _ => in_first.count(),
-        };
-        [
-            Self::from_sorted(self.rows(0).take(at)),
-            Self::from_sorted(self.rows(at)),
-        ]
+        in_first.count()
     }
 
     /// Adds a row's bytes to `content`. The caller inserts the returned slot into `slots`.

@@ -22,9 +22,10 @@ pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
     DESCRIPTION,
 ];
 
-/// Attribute position and text of a synthetic value that marks service accounts, because no stored
-/// index lists them.
-pub(super) const SERVICE_MARK: (u8, &str) = (ATTRIBUTES.len() as u8, "\0svc");
+/// No stored index lists service accounts, so their rows get a synthetic value that a search can
+/// find. It has the position after the last of the [`ATTRIBUTES`], and the text [`SERVICE_TEXT`].
+pub(super) const SERVICE_COLUMN: u8 = ATTRIBUTES.len() as u8;
+pub(super) const SERVICE_TEXT: &str = "\0svc";
 
 /// A set of rows in a block, with one bit for each.
 pub(super) type Rows = u64;
@@ -55,9 +56,14 @@ pub(super) struct Row {
     stamp: Stamp,
     pub(super) signature: Signature,
     pub(super) variants: Vec<Variant>,
-    /// Layout: the number of values; for each value, the position of its attribute in
-    /// [`ATTRIBUTES`], its start and its length; then the texts. Empty if the values are too many
-    /// or too long for this layout.
+    /// The values of the object, in three parts:
+    ///
+    /// 1. A header byte: the number of values, and the flag [`WIDE`].
+    /// 2. An entry for each value: the position of its attribute in [`ATTRIBUTES`] (one byte), then
+    ///    the start and the length of its text in part 3 (one or two bytes each, little-endian).
+    /// 3. The texts, which values may share.
+    ///
+    /// Empty if the values are too many or too long for this layout.
     packed: Vec<u8>,
 }
 
@@ -69,7 +75,7 @@ impl Row {
             values.extend(texts.into_iter().map(|text| (position, text)));
         }
         if object.kind == ObjectKind::Service {
-            values.push((SERVICE_MARK.0, SERVICE_MARK.1.to_owned()));
+            values.push((SERVICE_COLUMN, SERVICE_TEXT.to_owned()));
         }
         let packed = pack(&values);
         Self {
@@ -93,7 +99,8 @@ fn pack(values: &[(u8, String)]) -> Option<Vec<u8>> {
     let mut texts = String::new();
     let mut entries = Vec::new();
     for (attribute, text) in values {
-        // A family name is usually a part of the full name, and a username of the email address.
+        // Reuse the text if it is already there. A family name is usually a part of the full name,
+        // and a username of the email address.
         let start = texts.find(text.as_str()).unwrap_or_else(|| {
             texts.push_str(text);
             texts.len() - text.len()
@@ -155,6 +162,7 @@ impl Block {
 
     /// The rows whose stamp passes a monotonic test: if a stamp passes, all later ones must pass.
     pub(super) fn rows_by_stamp(&self, passes: impl Fn(&Stamp) -> bool) -> Rows {
+        // If even the upper bound fails, no row can pass.
         if passes(&self.newest) {
             rows_where(&self.stamps, passes)
         } else {
@@ -166,11 +174,12 @@ impl Block {
     /// [`ATTRIBUTES`]. A row whose values could not be packed always passes, so that no match is
     /// missed.
     pub(super) fn any_value(&self, row: usize, passes: impl Fn(u8, &[u8]) -> bool) -> bool {
-        let Some((count, rest)) = self.packed[self.start(row)..self.start(row + 1)].split_first()
-        else {
+        let packed = &self.packed[self.start(row)..self.start(row + 1)];
+        let Some((header, rest)) = packed.split_first() else {
             return true;
         };
-        let width = if count & WIDE == 0 { 1 } else { 2 };
+        let count = usize::from(header & !WIDE);
+        let width = if header & WIDE == 0 { 1 } else { 2 };
         let little_endian = |bytes: &[u8]| {
             bytes
                 .iter()
@@ -178,8 +187,9 @@ impl Block {
         };
         // Each entry has one byte for the attribute's position, then `width` bytes each for the
         // start and the length of its text.
-        let (entries, texts) = rest.split_at(usize::from(count & !WIDE) * (1 + 2 * width));
-        entries.chunks_exact(1 + 2 * width).any(|entry| {
+        let entry_bytes = 1 + 2 * width;
+        let (entries, texts) = rest.split_at(count * entry_bytes);
+        entries.chunks_exact(entry_bytes).any(|entry| {
             let start = little_endian(&entry[1..=width]);
             let length = little_endian(&entry[1 + width..]);
             passes(entry[0], &texts[start..start + length])
@@ -196,6 +206,7 @@ impl Block {
     pub(super) fn insert(&mut self, at: usize, id: ObjectId, row: &Row) {
         let start = self.start(at);
         self.packed.splice(start..start, row.packed.iter().copied());
+        // The new row begins as an empty one. The loop then moves its end and all later ones.
         self.ends.insert(at, offset(start));
         for end in &mut self.ends[at..] {
             *end += offset(row.packed.len());

@@ -14,7 +14,7 @@ use quorid_directory::{
 use quorid_storage::Fault;
 
 use super::{
-    block::{self, ATTRIBUTES, Block, Rows, SERVICE_MARK},
+    block::{self, ATTRIBUTES, Block, Rows, SERVICE_COLUMN, SERVICE_TEXT},
     signatures::{self, Signatures},
 };
 
@@ -115,7 +115,7 @@ impl Prefilter {
     /// The number of ids that this prefilter keeps in memory.
     #[must_use]
     pub fn id_count(&self) -> usize {
-        self.condition.ids_held()
+        self.condition.id_count()
     }
 
     /// Returns the rows that pass, and adds the number of conditions and compared texts to `work`.
@@ -136,30 +136,14 @@ impl Condition {
         Ok(match filter {
             SearchFilter::And(filters) => {
                 // Omitting a part of a conjunction only adds candidates, so parts that cannot be
-                // checked are skipped. Omitting an alternative of `Or` would lose matches.
+                // checked are skipped.
                 let mut all = Vec::new();
                 for filter in filters {
                     all.extend(Self::new(filter, is_visible, lookup)?);
                 }
                 Self::all(all)
             }
-            SearchFilter::Or(filters) => {
-                let mut any = Vec::new();
-                for filter in filters {
-                    match Self::new(filter, is_visible, lookup)? {
-                        Some(condition) => condition.add_to(&mut any),
-                        None => match lookup(filter)? {
-                            Some(ids) => any.push(Self::Ids(ids)),
-                            None => return Ok(None),
-                        },
-                    }
-                }
-                Some(if any.len() == 1 {
-                    any.remove(0)
-                } else {
-                    Self::Any(any)
-                })
-            }
+            SearchFilter::Or(filters) => Self::from_alternatives(filters, is_visible, lookup)?,
             SearchFilter::Equal { .. } | SearchFilter::Like { .. } => {
                 Self::from_text_filter(filter, is_visible)
             }
@@ -174,12 +158,11 @@ impl Condition {
             }
             SearchFilter::Kinds(kinds) if *kinds == ObjectKind::SERVICES => {
                 // The index gives each service account a synthetic text, which is searched here.
-                let (column, text) = SERVICE_MARK;
                 let term = Term {
-                    text,
+                    text: SERVICE_TEXT,
                     position: TermPosition::Whole,
                 };
-                Some(Self::from_term(term, column, is_visible))
+                Some(Self::from_term(term, SERVICE_COLUMN, is_visible))
             }
             SearchFilter::Not(_)
             | SearchFilter::Between { .. }
@@ -195,6 +178,31 @@ impl Condition {
         })
     }
 
+    /// The condition for an `Or`. Omitting an alternative would lose matches, so this is `None` if
+    /// neither the search index nor the stored indexes cover one of them.
+    fn from_alternatives(
+        filters: &[SearchFilter],
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+        lookup: &mut Lookup<'_>,
+    ) -> Result<Option<Self>, Fault> {
+        let mut any = Vec::new();
+        for filter in filters {
+            if let Some(condition) = Self::new(filter, is_visible, lookup)? {
+                condition.add_to(&mut any);
+            } else if let Some(ids) = lookup(filter)? {
+                any.push(Self::Ids(ids));
+            } else {
+                return Ok(None);
+            }
+        }
+        if any.len() == 1 {
+            return Ok(any.pop());
+        }
+        Ok(Some(Self::Any(any)))
+    }
+
+    /// The condition for an equality or a pattern. `None` if its attribute is hidden or is not in
+    /// the search index, or if it requires no text.
     fn from_text_filter(
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
@@ -226,15 +234,16 @@ impl Condition {
         } else {
             0
         };
-        let bit_if = |expected| {
+        // `column` goes into the one set that corresponds to `position`. The other two are empty.
+        let columns_for = |expected| {
             if position == expected { 1 << column } else { 0 }
         };
         Self::Text(Text {
             needle: text.into(),
             bits: signatures::bits(text.as_bytes()).take(bits_max).collect(),
-            contained_in: bit_if(TermPosition::Anywhere),
-            prefix_of: bit_if(TermPosition::Start),
-            equal_to: bit_if(TermPosition::Whole),
+            contained_in: columns_for(TermPosition::Anywhere),
+            prefix_of: columns_for(TermPosition::Start),
+            equal_to: columns_for(TermPosition::Whole),
         })
     }
 
@@ -267,6 +276,7 @@ impl Condition {
     /// Adds an alternative. A people picker searches many attributes for the same text, so such
     /// conditions are merged into one pass.
     fn add_to(self, any: &mut Vec<Self>) {
+        // Flatten a nested `Or`, so that its texts can be merged too.
         if let Self::Any(inner) = self {
             for condition in inner {
                 condition.add_to(any);
@@ -297,10 +307,10 @@ impl Condition {
         }
     }
 
-    fn ids_held(&self) -> usize {
+    fn id_count(&self) -> usize {
         match self {
             Self::All(conditions) | Self::Any(conditions) => {
-                conditions.iter().map(Self::ids_held).sum()
+                conditions.iter().map(Self::id_count).sum()
             }
             Self::Text(_) | Self::ChangedSince(_) | Self::VersionFrom(_) => 0,
             Self::Ids(ids) => ids.len(),
@@ -332,46 +342,43 @@ impl Condition {
             }
             Self::Text(text) => {
                 span.signatures.narrow(&text.bits, span.first, rows);
-                span.narrow(rows, |block, rows| {
+                span.retain(rows, |block, rows| {
                     *work += rows.count_ones() as usize;
-                    let matched = block::positions(rows & block.all_rows()).filter(|row| {
-                        block.any_value(*row, |column, value| text.is_in(column, value))
-                    });
-                    matched.fold(0, |all, row| all | 1 << row)
+                    text.matching_rows(block, rows)
                 });
             }
             Self::ChangedSince(time) => {
-                span.narrow(rows, |block, _| {
+                span.retain(rows, |block, _| {
                     block.rows_by_stamp(|stamp| stamp.time >= *time)
                 });
             }
-            Self::VersionFrom(version) => span.narrow(rows, |block, _| {
+            Self::VersionFrom(version) => span.retain(rows, |block, _| {
                 block.rows_by_stamp(|stamp| stamp.version >= *version)
             }),
-            Self::Ids(ids) => span.narrow_to_ids(rows, ids),
+            Self::Ids(ids) => span.retain_ids(rows, ids),
         }
     }
 }
 
 impl Span<'_> {
     /// Keeps the rows whose id is in `ids`, which are sorted.
-    fn narrow_to_ids(&self, rows: &mut SpanRows, ids: &[ObjectId]) {
+    fn retain_ids(&self, rows: &mut SpanRows, ids: &[ObjectId]) {
         // The blocks are sorted by id too, so each takes its ids from the front of `remaining`.
         let first_id = self.blocks[0].ids()[0];
         let mut remaining = &ids[ids.partition_point(|id| *id < first_id)..];
-        self.narrow(rows, |block, _| {
+        self.retain(rows, |block, _| {
             let end = remaining.partition_point(|id| *id <= block.last_id());
             let (up_to_block, later) = remaining.split_at(end);
             remaining = later;
             let matched = up_to_block
                 .iter()
                 .filter_map(|id| block.ids().binary_search(id).ok());
-            matched.fold(0, |all, row| all | 1 << row)
+            rows_at(matched)
         });
     }
 
     /// Keeps the rows that `select` returns. It gets each block that has rows left.
-    fn narrow(&self, rows: &mut SpanRows, mut select: impl FnMut(&Block, Rows) -> Rows) {
+    fn retain(&self, rows: &mut SpanRows, mut select: impl FnMut(&Block, Rows) -> Rows) {
         for (block, rows) in self.blocks.iter().zip(rows) {
             if *rows != 0 {
                 *rows &= select(block, *rows);
@@ -381,10 +388,22 @@ impl Span<'_> {
 }
 
 impl Text {
+    /// Those of `rows` that have this text. `rows` may include nonexistent ones.
+    fn matching_rows(&self, block: &Block, rows: Rows) -> Rows {
+        let has_text =
+            |row: &usize| block.any_value(*row, |column, value| self.is_in(column, value));
+        rows_at(block::positions(rows & block.all_rows()).filter(has_text))
+    }
+
     fn is_in(&self, column: u8, value: &[u8]) -> bool {
         let bit = 1 << column;
         (self.equal_to & bit != 0 && value == self.needle)
             || (self.prefix_of & bit != 0 && value.starts_with(&self.needle))
             || (self.contained_in & bit != 0 && memmem::find(value, &self.needle).is_some())
     }
+}
+
+/// The set of the rows at these positions in a block.
+fn rows_at(positions: impl Iterator<Item = usize>) -> Rows {
+    positions.fold(0, |all, row| all | 1 << row)
 }

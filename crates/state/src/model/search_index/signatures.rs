@@ -3,8 +3,8 @@
 //! A *row* is the entry of one object in the search index, and its *signature* is this filter. Rows
 //! are grouped in blocks of up to 64, so that one `Rows` word has a bit for each row of a block.
 //!
-//! The filters are stored by bit, not by row, so a search reads only the few columns that its text
-//! sets.
+//! The filters are stored by bit, not by row: for each of the 256 bits, a bitmap says which rows
+//! have it. So a search reads only the few bitmaps of the bits that its text sets.
 
 use super::block::Rows;
 
@@ -35,7 +35,7 @@ impl Signature {
     }
 }
 
-/// For each bit and each block, the rows that have the bit.
+/// The signatures of all rows. `self.0[bit][block]` is the set of the block's rows with that bit.
 #[derive(Debug)]
 pub(super) struct Signatures(Vec<Vec<Rows>>);
 
@@ -53,8 +53,9 @@ impl Signatures {
     pub(super) fn narrow(&self, bits: &[u8], first: usize, rows: &mut [Rows]) {
         for bit in bits {
             let mut remaining = 0;
-            for (rows, set) in rows.iter_mut().zip(&self.0[usize::from(*bit)][first..]) {
-                *rows &= set;
+            let bitmap = &self.0[usize::from(*bit)][first..];
+            for (rows, rows_with_bit) in rows.iter_mut().zip(bitmap) {
+                *rows &= rows_with_bit;
                 remaining |= *rows;
             }
             if remaining == 0 {
@@ -63,51 +64,52 @@ impl Signatures {
         }
     }
 
-    /// Inserts a row into a block that is not full.
+    /// Inserts a row into a block that is not full. The later rows move up by one bit.
     pub(super) fn insert(&mut self, block: usize, row: usize, signature: &Signature) {
         let earlier_rows = (1 << row) - 1;
-        for (column, is_set) in self.0.iter_mut().zip(signature.0) {
-            let rows = column[block];
-            column[block] =
+        for (bitmap, is_set) in self.0.iter_mut().zip(signature.0) {
+            let rows = bitmap[block];
+            bitmap[block] =
                 (rows & earlier_rows) | (Rows::from(is_set) << row) | ((rows & !earlier_rows) << 1);
         }
     }
 
+    /// Removes a row from a block. The later rows move down by one bit.
     pub(super) fn remove(&mut self, block: usize, row: usize) {
         let earlier_rows = (1 << row) - 1;
-        for column in &mut self.0 {
-            let rows = column[block];
-            column[block] = (rows & earlier_rows) | ((rows >> 1) & !earlier_rows);
+        for bitmap in &mut self.0 {
+            let rows = bitmap[block];
+            bitmap[block] = (rows & earlier_rows) | ((rows >> 1) & !earlier_rows);
         }
     }
 
     /// Adds a block after the last one.
     pub(super) fn push(&mut self) {
-        for column in &mut self.0 {
-            grow(column);
-            column.push(0);
+        for bitmap in &mut self.0 {
+            grow(bitmap);
+            bitmap.push(0);
         }
     }
 
     /// Moves the rows of a block from `row` on into a new block after it.
     pub(super) fn split(&mut self, block: usize, row: usize) {
-        for column in &mut self.0 {
-            grow(column);
-            column.insert(block + 1, column[block] >> row);
-            column[block] &= (1 << row) - 1;
+        for bitmap in &mut self.0 {
+            grow(bitmap);
+            bitmap.insert(block + 1, bitmap[block] >> row);
+            bitmap[block] &= (1 << row) - 1;
         }
     }
 
     pub(super) fn remove_block(&mut self, block: usize) {
-        for column in &mut self.0 {
-            column.remove(block);
+        for bitmap in &mut self.0 {
+            bitmap.remove(block);
         }
     }
 }
 
 /// Makes room for one more block. Doubling would waste up to a fifth of the index's memory.
-fn grow(column: &mut Vec<Rows>) {
-    if column.len() == column.capacity() {
-        column.reserve_exact(column.len() / 8 + 8);
+fn grow(bitmap: &mut Vec<Rows>) {
+    if bitmap.len() == bitmap.capacity() {
+        bitmap.reserve_exact(bitmap.len() / 8 + 8);
     }
 }
