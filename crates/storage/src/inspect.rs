@@ -28,7 +28,8 @@ use super::{
 /// Read-only access to the data directory of a stopped server. The server cannot start while this
 /// value exists.
 ///
-/// As a [`Disk`], it keeps writes in memory only, and it has no log.
+/// As a [`Disk`], it keeps writes to a state file in memory and ignores all other changes.
+/// `open_log` fails, because opening the log repairs it; [`log`](Self::log) only reads.
 #[derive(Debug)]
 pub struct ReadOnlyDataDirectory {
     path: PathBuf,
@@ -48,6 +49,7 @@ impl ReadOnlyDataDirectory {
     /// Like [`open`](Self::open), but accepts a damaged identity.
     pub fn open_damaged(path: &Path) -> Result<Self, DataDirError> {
         let lock = disk::lock_existing(path)?;
+        // Only an identity file with invalid content is tolerated; any other error is returned.
         match disk::check_identity(path) {
             Err(DataDirError::Io { error, .. }) if is_wrong_data(&error) => {}
             checked => checked?,
@@ -100,6 +102,7 @@ impl Disk for ReadOnlyDataDirectory {
             STATE => self.state.clone(),
             _ => self.path.join(name),
         };
+        // A file that is missing, or that the caller wants emptied, has nothing below the overlay.
         let original = match File::open(path) {
             Ok(_) if empty => None,
             Ok(file) => Some(file),
@@ -198,12 +201,13 @@ impl CopyOnWriteStateFile {
 /// Splits a range of bytes into blocks. Each item is a block's number and the range within the
 /// block.
 fn block_ranges(offset: u64, len: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
-    let mut done = 0;
+    let mut bytes_done = 0;
     std::iter::from_fn(move || {
-        let at = offset + done as u64;
-        let from = usize::try_from(at % BLOCK as u64).ok()?;
-        let to = BLOCK.min(from + (len - done));
-        done += to - from;
+        let at = offset + bytes_done as u64;
+        let from = (at % BLOCK as u64) as usize;
+        let to = BLOCK.min(from + (len - bytes_done));
+        bytes_done += to - from;
+        // The range is empty once all `len` bytes are covered.
         (from < to).then_some((at / BLOCK as u64, from..to))
     })
 }

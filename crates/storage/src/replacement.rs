@@ -1,9 +1,12 @@
 //! Replaces the whole content of a data directory atomically, even if the process is interrupted.
 //!
-//! The directory itself may be the root of a disk, which cannot be renamed. So the new content is
-//! prepared in a folder inside it. When the new content is complete and on disk, that folder is
-//! renamed. From then on, the new content is valid, and the next process that opens the directory
-//! finishes moving the files.
+//! The directory itself may be the root of a disk, which cannot be renamed. So the replacement uses
+//! folders inside it:
+//!
+//! 1. The new content is prepared in `next.partial`.
+//! 2. When it is complete and on disk, that folder is renamed to `next`. This is the commit point.
+//! 3. Each old file is moved into `replaced`, and its successor out of `next`. After an
+//!    interruption, the next process that opens the directory finishes this.
 
 use std::{
     fs::{self, File},
@@ -53,7 +56,7 @@ impl DataDirectoryReplacement {
             path: path.to_owned(),
             _lock: lock,
         };
-        if fs::symlink_metadata(path.join(REPLACED)).is_ok() {
+        if exists(&path.join(REPLACED)) {
             let why =
                 format!("`{REPLACED}` in it still has the content from an earlier replacement");
             let error = io::Error::new(io::ErrorKind::AlreadyExists, why);
@@ -93,7 +96,8 @@ impl DataDirectoryReplacement {
     /// Adds a cluster secret to those in the data directory. The secrets are not replaced with the
     /// rest of the directory's content, because a new cluster with the old state still needs them.
     pub fn add_cluster_secret(&self, secret: [u8; 32]) -> io::Result<()> {
-        // Writing sets a damaged file aside.
+        // An unreadable file counts as empty. Writing renames a damaged file instead of overwriting
+        // it.
         let stored = disk::read_cluster_secrets(&self.path).unwrap_or_default();
         disk::write_cluster_secrets(&self.path, &with_newest(secret, &stored))
     }
@@ -163,32 +167,38 @@ enum ReplacementStep {
     RemoveNext,
 }
 
+/// The next step; `None` if no committed replacement is in progress.
 fn next_step(path: &Path) -> io::Result<Option<ReplacementStep>> {
-    // The folder "" is the data directory itself.
-    let exists =
-        |folder: &str, name: &str| fs::symlink_metadata(path.join(folder).join(name)).is_ok();
-    if !exists("", NEXT) {
+    let next = path.join(NEXT);
+    if !exists(&next) {
         return Ok(None);
     }
     for name in PARTS {
-        // A damaged state file is moved aside with the old content, although the new content has no
-        // file of that name. Once an old file was moved aside, a file of the same name in the data
-        // directory belongs to the new content.
-        let is_old = !exists(REPLACED, name) && (exists(NEXT, name) || name == DAMAGED_STATE);
-        if exists("", name) && is_old {
+        // Once the old part was set aside, one of the same name in the data directory is new.
+        let was_set_aside = exists(&path.join(REPLACED).join(name));
+        let has_successor = exists(&next.join(name));
+        // A damaged state file has no successor, but goes with the old content.
+        let is_outdated = has_successor || name == DAMAGED_STATE;
+        if is_outdated && !was_set_aside && exists(&path.join(name)) {
             return Ok(Some(ReplacementStep::SetAside(name)));
         }
-        if exists(NEXT, name) {
+        if has_successor {
             return Ok(Some(ReplacementStep::PutInPlace(name)));
         }
     }
-    // Remove the folders for the old content of the data directory if they are empty.
+    // Even an unused data directory has a log folder. It is not worth keeping if it is empty.
     for name in [REPLACED_LOG, REPLACED] {
-        if exists("", name) && fs::read_dir(path.join(name))?.next().is_none() {
+        let folder = path.join(name);
+        if exists(&folder) && fs::read_dir(&folder)?.next().is_none() {
             return Ok(Some(ReplacementStep::RemoveEmpty(name)));
         }
     }
     Ok(Some(ReplacementStep::RemoveNext))
+}
+
+/// Like [`Path::exists`], but also true for a broken symbolic link.
+fn exists(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok()
 }
 
 impl ReplacementStep {

@@ -18,13 +18,13 @@ pub struct StateRowHashSum(u128);
 
 impl StateRowHashSum {
     /// Adds the hash of a row to the checksum over all rows.
-    pub(crate) fn add(&mut self, row: u128) {
-        self.0 = self.0.wrapping_add(row);
+    pub(crate) fn add(&mut self, row_hash: u128) {
+        self.0 = self.0.wrapping_add(row_hash);
     }
 
     /// Subtracts the hash of a removed row from the checksum over all rows.
-    pub(crate) fn subtract(&mut self, row: u128) {
-        self.0 = self.0.wrapping_sub(row);
+    pub(crate) fn subtract(&mut self, row_hash: u128) {
+        self.0 = self.0.wrapping_sub(row_hash);
     }
 
     /// The checksum over all rows in its stored and transmitted format: 16 bytes, big-endian.
@@ -73,7 +73,7 @@ pub(crate) fn stored(rows: &impl StateTableReader) -> Result<StateRowHashSum, Fa
 const RECENT_SUMS_MAX: usize = 8192;
 
 /// The checksum over all rows of the state after each of the last applied log entries, for
-/// comparison with other servers.
+/// comparison with other servers. Each item is an entry's index and the sum, in log order.
 #[derive(Debug, Default)]
 pub(crate) struct RecentSums(VecDeque<(u64, StateRowHashSum)>);
 
@@ -86,11 +86,11 @@ impl RecentSums {
         self.0.drain(..excess);
     }
 
-    /// Drops all checksums, and keeps only `sum`, the one after the log entry with the index `at`.
-    /// If no entry was applied yet, keeps none.
-    pub(crate) fn restart(&mut self, at: Option<u64>, sum: StateRowHashSum) {
+    /// Forgets all checksums, and starts again with the `sum` of a state that was just opened or
+    /// installed. `applied_index` is its last log entry; without one, nothing is kept.
+    pub(crate) fn restart(&mut self, applied_index: Option<u64>, sum: StateRowHashSum) {
         self.0.clear();
-        self.0.extend(at.map(|at| (at, sum)));
+        self.0.extend(applied_index.map(|index| (index, sum)));
     }
 
     /// The checksum after the log entry with this index, if it is still kept.

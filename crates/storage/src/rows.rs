@@ -1,9 +1,11 @@
 //! The common read interface of write batches and read views.
 //!
-//! A row is in one of three places: in the `redb` table; in the table's *tail*, the new rows that
-//! follow all stored keys (`tail.rs`); or among the *deferred* rows, the new rows of a table whose
-//! keys are *scattered* at random (`deferred.rs`). Tails and deferred rows wait in memory, and a
-//! read combines all three places.
+//! A read combines the three places in which a row can be:
+//!
+//! - The `redb` table.
+//! - The table's *tail* in memory: new rows whose keys follow all stored keys (`tail.rs`).
+//! - The *deferred* rows in memory: new rows of a *scattered* table, one whose keys are random
+//!   (`deferred.rs`).
 
 use std::sync::{
     Arc,
@@ -85,7 +87,10 @@ pub(crate) fn number_in(bytes: &[u8]) -> Result<u64, Fault> {
 /// Implements `StateTableReader` for a type with open tables. This is a macro because the `redb`
 /// tables of a batch and of a view have different types. In it, `for_any!` evaluates an expression
 /// for an open table, whatever its key and value types.
-macro_rules! read_opened {
+///
+/// The type provides a table's three places as `opened`, `tail` and `deferred`, and its Bloom
+/// filter as `filter`.
+macro_rules! impl_table_reader {
     ($($Type:ty),*) => {
         $(impl StateTableReader for $Type {
             fn tables(&self) -> StateTableDefinitions {
@@ -106,6 +111,7 @@ macro_rules! read_opened {
                 if table.is_scattered && let Some(value) = self.deferred().get((table.number, key)) {
                     return read(value).map(Some);
                 }
+                // A key in the range of the tail follows all stored keys, so `redb` cannot have it.
                 if let Some(tail) = self.tail(table).filter(|tail| tail.covers(key)) {
                     return tail.get(key).map(read).transpose();
                 }
@@ -129,8 +135,10 @@ macro_rules! read_opened {
 
             fn count(&self, table: &StateTable) -> Result<u64, Fault> {
                 let stored = for_any!(self.opened(table)?, opened => opened.len());
-                let deferred = table.is_scattered.then(|| self.deferred().of_table(table.number, None).count());
-                let in_memory = deferred.unwrap_or(0) + self.tail(table).map_or(0, Tail::len);
+                let mut in_memory = self.tail(table).map_or(0, Tail::len);
+                if table.is_scattered {
+                    in_memory += self.deferred().of_table(table.number, None).count();
+                }
                 Ok(stored.or_fault(table.operation("counting"))? + in_memory as u64)
             }
         }
@@ -161,7 +169,7 @@ macro_rules! read_opened {
         })*
     };
 }
-read_opened!(TableWriteBatch<'_>, StateReadView);
+impl_table_reader!(TableWriteBatch<'_>, StateReadView);
 
 /// Merges the `pending` rows, which are in memory, with those that `scan_stored` visits. Passes
 /// them to `row` in the order of their keys, until it returns false.
@@ -173,8 +181,9 @@ fn interleave<'a>(
     let mut pending = pending.peekable();
     let mut wants_more = true;
     scan_stored(&mut |key, value| {
-        while wants_more && let Some((earlier, value)) = pending.next_if(|(next, _)| *next < key) {
-            wants_more = row(earlier, value)?;
+        // First pass on the pending rows that precede this stored one.
+        while wants_more && let Some((earlier, bytes)) = pending.next_if(|(next, _)| *next < key) {
+            wants_more = row(earlier, bytes)?;
         }
         wants_more = wants_more && row(key, value)?;
         Ok(wants_more)

@@ -144,29 +144,23 @@ impl SnapshotReader {
     /// Reads the next snapshot chunk; `None` after the last one.
     pub fn next_chunk(&mut self) -> Result<Option<SnapshotChunk>, Fault> {
         while let [table, rest @ ..] = self.rest {
-            // A deliberate bug, which only the simulation switches on, omits the last table that
-            // has rows.
-            let has_no_rows = |table: &&_| matches!(read_rows(&self.view, table, None), Ok(None));
-            let is_skipped_by_planted_bug = is_planted(PlantedStorageBug::SnapshotForgetsATable)
-                && rest.iter().all(has_no_rows);
-            let rows = if is_skipped_by_planted_bug {
-                None
-            } else {
-                read_rows(&self.view, table, self.after.as_deref())?
-            };
-            match rows {
-                Some(rows) => {
-                    self.after = rows.keys.last().map(|last| last.to_vec());
-                    self.totals.add(&rows);
-                    return Ok(Some(rows));
-                }
-                None => {
-                    self.rest = rest;
-                    self.after = None;
-                }
+            if !self.planted_bug_skips_table(rest)
+                && let Some(chunk) = read_chunk(&self.view, table, self.after.as_deref())?
+            {
+                self.after = chunk.keys.last().map(|last| last.to_vec());
+                self.totals.add(&chunk);
+                return Ok(Some(chunk));
             }
+            self.rest = rest;
+            self.after = None;
         }
         Ok(None)
+    }
+
+    /// A deliberate bug, which only the simulation switches on, omits the last table that has rows.
+    fn planted_bug_skips_table(&self, later_tables: StateTableDefinitions) -> bool {
+        let has_no_rows = |table: &&_| matches!(read_chunk(&self.view, table, None), Ok(None));
+        is_planted(PlantedStorageBug::SnapshotForgetsATable) && later_tables.iter().all(has_no_rows)
     }
 
     /// The read view from which the snapshot chunks are read.
@@ -181,7 +175,7 @@ impl SnapshotReader {
 }
 
 /// Reads the next snapshot chunk of a table, after the key `after`; `None` if no rows are left.
-fn read_rows(
+fn read_chunk(
     view: &StateReadView,
     table: &StateTable,
     after: Option<&[u8]>,
@@ -208,24 +202,24 @@ struct ChunkChecker {
 
 impl ChunkChecker {
     /// Checks the next snapshot chunk and returns the table to which its rows belong.
-    fn next(
+    fn check_chunk(
         &mut self,
         tables: StateTableDefinitions,
         chunk: &SnapshotChunk,
     ) -> Result<&'static StateTable, Fault> {
-        let refused = |why: &str| Fault::new(RECEIVING, why);
+        let invalid = |why: &str| Fault::new(RECEIVING, why);
         let table = tables.iter().find(|table| table.number == chunk.table);
-        let table = table.ok_or_else(|| refused(&format!("unknown table {}", chunk.table)))?;
+        let table = table.ok_or_else(|| invalid(&format!("unknown table {}", chunk.table)))?;
         if chunk.keys.len() != chunk.values.len() {
-            return Err(refused("a chunk does not have one value for each key"));
+            return Err(invalid("a chunk does not have one value for each key"));
         }
         if SnapshotChunk::checksum(chunk.table, &chunk.keys, &chunk.values) != chunk.crc32 {
-            return Err(refused("a chunk does not match its checksum"));
+            return Err(invalid("a chunk does not match its checksum"));
         }
         for key in &chunk.keys {
             let here = (table.number, key.clone());
             if self.last.as_ref().is_some_and(|last| *last >= here) {
-                return Err(refused("rows are out of order"));
+                return Err(invalid("rows are out of order"));
             }
             self.last = Some(here);
         }
@@ -254,7 +248,7 @@ pub struct SnapshotVerifier {
     checker: ChunkChecker,
     digest: StateDigestBuilder,
     /// Named values of the state, such as counters, that the final check of the snapshot needs.
-    values: BTreeMap<Bytes, Bytes>,
+    named_values: BTreeMap<Bytes, Bytes>,
     bytes: u64,
 }
 
@@ -277,14 +271,14 @@ impl SnapshotVerifier {
             tables,
             checker: ChunkChecker::default(),
             digest: StateDigestBuilder::default(),
-            values: BTreeMap::new(),
+            named_values: BTreeMap::new(),
             bytes: 0,
         }
     }
 
     /// Checks the next chunk of the snapshot.
     pub fn add(&mut self, chunk: &SnapshotChunk) -> Result<(), Fault> {
-        let table = self.checker.next(self.tables, chunk)?;
+        let table = self.checker.check_chunk(self.tables, chunk)?;
         for (key, value) in chunk.keys.iter().zip(&chunk.values) {
             self.bytes += (key.len() + value.len()) as u64;
             match table.digested {
@@ -292,9 +286,9 @@ impl SnapshotVerifier {
                 // This is the table of named values. Keep those that `finish` reads: the counters
                 // that the digest covers, the row sum and the log position.
                 TableDigestCoverage::Numbers { always, once_set } => {
-                    let needed = always.iter().chain(once_set).chain(&[SUM, APPLIED]);
-                    if needed.into_iter().any(|name| name.as_bytes() == key) {
-                        self.values.insert(key.clone(), value.clone());
+                    let needed_names = always.iter().chain(once_set).chain(&[SUM, APPLIED]);
+                    if needed_names.into_iter().any(|name| name.as_bytes() == key) {
+                        self.named_values.insert(key.clone(), value.clone());
                     }
                 }
             }
@@ -305,10 +299,10 @@ impl SnapshotVerifier {
     /// Ends the check of a snapshot. Fails if chunks are missing.
     pub fn finish(self, expected: SnapshotTotals) -> Result<VerifiedSnapshotSummary, Fault> {
         self.checker.check_totals(expected)?;
-        let value = |name: &str| self.values.get(name.as_bytes());
+        let value = |name: &str| self.named_values.get(name.as_bytes());
         let sum = value(SUM).map(|bytes| StateRowHashSum::from_bytes(bytes));
-        let number = |name: &str| value(name).map_or(Ok(0), |bytes| rows::number_in(bytes));
         let sum = sum.transpose()?.unwrap_or_default();
+        let number = |name: &str| value(name).map_or(Ok(0), |bytes| rows::number_in(bytes));
         let digest = self.digest.finish(self.tables, sum, number)?;
         let applied = value(APPLIED).map(|bytes| position::decode(bytes));
         Ok(VerifiedSnapshotSummary {
@@ -376,7 +370,7 @@ impl IncomingSnapshotWriter {
     /// Stores the next snapshot chunk. Fails if its rows are not valid. If such rows were stored,
     /// this server would stop later because of the sender's mistake.
     pub fn add(&mut self, chunk: &SnapshotChunk) -> Result<(), Fault> {
-        let table = self.checker.next(self.tables, chunk)?;
+        let table = self.checker.check_chunk(self.tables, chunk)?;
         let transaction = self.database.begin_unsynced(STORING)?;
         let mut batch = TableWriteBatch::new(&transaction, self.tables, self.sum);
         for (key, value) in chunk.keys.iter().zip(&chunk.values) {
@@ -404,8 +398,18 @@ impl IncomingSnapshotWriter {
         view.check()?;
         let mut position = view.position()?;
         drop(view);
-        // Record that the state was received at this position. Unlike the commits of the chunks,
-        // this one is synced, so it puts the whole snapshot on disk.
+        position.received = position.applied;
+        self.commit_synced(position.received)?;
+        Ok(SnapshotReadyToInstall {
+            database: self.database,
+            file: self.file,
+            position,
+        })
+    }
+
+    /// Records the log position at which the state was received. Unlike the commits of the chunks,
+    /// this one is synced, so it puts the whole snapshot on disk.
+    fn commit_synced(&self, received: Option<RaftLogPosition>) -> Result<(), Fault> {
         let mut transaction = self.database.begin_write().or_fault(STORING)?;
         if is_planted(PlantedStorageBug::SnapshotSwapNotSynced) {
             transaction
@@ -416,18 +420,12 @@ impl IncomingSnapshotWriter {
             // need not read all tables.
             transaction.set_quick_repair(true);
         }
-        let mut batch = TableWriteBatch::new(&transaction, self.tables, sum);
-        position.received = position.applied;
-        if let Some(at) = position.received {
+        let mut batch = TableWriteBatch::new(&transaction, self.tables, self.sum);
+        if let Some(at) = received {
             batch.set_value(RECEIVED, &position::encode(at))?;
         }
         batch.finish_load()?;
-        transaction.commit().or_fault(STORING)?;
-        Ok(SnapshotReadyToInstall {
-            database: self.database,
-            file: self.file,
-            position,
-        })
+        transaction.commit().or_fault(STORING)
     }
 }
 

@@ -20,7 +20,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use redb::{Durability, WriteTransaction};
 use tokio::sync::{Notify, OwnedMutexGuard};
 
@@ -93,8 +93,8 @@ pub struct StateStore {
     replaced: Mutex<Vec<Arc<StateDatabase>>>,
     /// A read view of the current state, which all readers share until the next change.
     view: Mutex<Option<Arc<StateReadView>>>,
-    /// Lock for async tasks that will write to the state. They wait for it without blocking their
-    /// thread.
+    /// Async tasks that will write to the state queue up here, so that they do not block their
+    /// thread on `writing`.
     writer_lock: Arc<tokio::sync::Mutex<()>>,
     /// Lock for async tasks that write a checkpoint. It is held until the checkpoint is on disk.
     checkpoint_lock: Arc<tokio::sync::Mutex<()>>,
@@ -136,15 +136,19 @@ enum WriteTransactionStatus {
     /// All batches are committed and visible to readers.
     Committed,
     /// Some batches are in a transaction of the state's database that is not committed yet.
-    Open {
-        transaction: Box<WriteTransaction>,
-        pending: PendingRows,
-        batches: u32,
-        bytes: u64,
-    },
+    Open(OpenTransaction),
     /// A transaction with earlier batches failed. The state can no longer be read or written.
     /// Contains the fault of the batch that caused this; `None` if a commit failed.
     Lost(Option<Fault>),
+}
+
+/// An uncommitted transaction, which consecutive batches share.
+struct OpenTransaction {
+    transaction: Box<WriteTransaction>,
+    pending: PendingRows,
+    batches: u32,
+    /// Total size of the batches' commands.
+    bytes: u64,
 }
 
 impl std::fmt::Debug for StateStore {
@@ -272,39 +276,11 @@ impl StateStore {
         work: impl FnOnce(&mut TableWriteBatch<'_>) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         let writing = self.writing.lock();
-        let mut status = self.open_batches.lock();
-        // Continue the open transaction, or begin one. An open transaction is taken out of
-        // `status`, which is `Lost` until it is put back, so that a panic cannot hide the loss of
-        // its batches.
-        let (transaction, pending, earlier_batches, bytes) =
-            match std::mem::replace(&mut *status, WriteTransactionStatus::Lost(None)) {
-                WriteTransactionStatus::Open {
-                    transaction,
-                    pending,
-                    batches,
-                    bytes,
-                } => (transaction, pending, batches, bytes),
-                WriteTransactionStatus::Lost(cause) => {
-                    return Err(mark_lost(&mut status, "making a batch", cause));
-                }
-                WriteTransactionStatus::Committed => {
-                    *status = WriteTransactionStatus::Committed;
-                    // Unlock the open batches while waiting for the write transaction, so that
-                    // readers are not blocked. A checkpoint holds that transaction while it commits
-                    // in memory.
-                    drop(status);
-                    let transaction = database.begin_unsynced("beginning a batch")?;
-                    status = self.open_batches.lock();
-                    let pending = PendingRows {
-                        deferred: database.deferred.lock().clone(),
-                        tails: Vec::new(),
-                    };
-                    (Box::new(transaction), pending, 0, 0)
-                }
-            };
+        let (mut status, mut open) = self.take_transaction(database)?;
         // Run the batch. The Bloom filters are returned to the database only if it succeeds,
         // because a rollback may bring back keys that they do not have.
-        let outcome = self.batch(&transaction, pending).and_then(|mut batch| {
+        let batch = self.begin_batch(&open.transaction, open.pending);
+        let outcome = batch.and_then(|mut batch| {
             batch.rows_read = self.batch_reads.clone();
             batch.steps = self.batch_steps.clone();
             batch.filters = std::mem::take(&mut database.filters.lock());
@@ -318,7 +294,7 @@ impl StateStore {
             Err(fault) => {
                 // The failed batch rolls back the whole transaction, including earlier uncommitted
                 // batches.
-                *status = if earlier_batches == 0 {
+                *status = if open.batches == 0 {
                     WriteTransactionStatus::Committed
                 } else {
                     WriteTransactionStatus::Lost(Some(fault.clone()))
@@ -333,14 +309,13 @@ impl StateStore {
             *database.deferred.lock() = DeferredRows::default();
         }
         // Leave the transaction open for the next batch, unless it has reached a limit.
-        *status = WriteTransactionStatus::Open {
-            transaction,
-            pending,
-            batches: earlier_batches + 1,
-            bytes: bytes + batch_bytes,
-        };
+        open.pending = pending;
+        open.batches += 1;
+        open.bytes += batch_bytes;
+        let is_full = open.batches >= OPEN_BATCHES_MAX || open.bytes >= OPEN_BYTES_MAX;
+        *status = WriteTransactionStatus::Open(open);
         self.sums.lock().extend(sums);
-        if earlier_batches + 1 >= OPEN_BATCHES_MAX || bytes + batch_bytes >= OPEN_BYTES_MAX {
+        if is_full {
             commit(&mut status, database, self.tables)?;
         }
         // `view` locks the shared view before `open_batches`, so release that first to avoid a
@@ -357,8 +332,42 @@ impl StateStore {
         Ok(result)
     }
 
+    /// Locks `open_batches` and takes the open transaction out of it, or begins one. The caller
+    /// holds `writing`, and puts the transaction back after its batch.
+    fn take_transaction(
+        &self,
+        database: &StateDatabase,
+    ) -> Result<(MutexGuard<'_, WriteTransactionStatus>, OpenTransaction), Fault> {
+        let mut status = self.open_batches.lock();
+        // While earlier batches are taken out, the status is `Lost`, so that a panic cannot hide
+        // their loss.
+        match std::mem::replace(&mut *status, WriteTransactionStatus::Lost(None)) {
+            WriteTransactionStatus::Open(open) => return Ok((status, open)),
+            WriteTransactionStatus::Lost(cause) => {
+                return Err(mark_lost(&mut status, "making a batch", cause));
+            }
+            WriteTransactionStatus::Committed => *status = WriteTransactionStatus::Committed,
+        }
+        // Unlock the open batches while waiting for the write transaction, so that readers are not
+        // blocked. A checkpoint holds that transaction while it commits in memory.
+        drop(status);
+        let transaction = database.begin_unsynced("beginning a batch")?;
+        let status = self.open_batches.lock();
+        let pending = PendingRows {
+            deferred: database.deferred.lock().clone(),
+            tails: Vec::new(),
+        };
+        let open = OpenTransaction {
+            transaction: Box::new(transaction),
+            pending,
+            batches: 0,
+            bytes: 0,
+        };
+        Ok((status, open))
+    }
+
     /// Begins a batch in `transaction`, with the rows that its earlier batches left in memory.
-    fn batch<'t>(
+    fn begin_batch<'t>(
         &self,
         transaction: &'t WriteTransaction,
         pending: PendingRows,
@@ -369,8 +378,8 @@ impl StateStore {
 
     /// Commits the open transaction, so that readers see all batches.
     fn commit_batches(&self) -> Result<(), Fault> {
-        let mut open = self.open_batches.lock();
-        commit(&mut open, &self.database(), self.tables)
+        let mut status = self.open_batches.lock();
+        commit(&mut status, &self.database(), self.tables)
     }
 
     /// Writes all changes of the state so far to disk and returns their log position.
@@ -434,7 +443,7 @@ impl StateStore {
         // opening the database after a crash need not read all tables.
         transaction.set_quick_repair(true);
         self.bytes_since_checkpoint.store(0, Ordering::Relaxed);
-        let durable = read_position(&self.batch(&transaction, PendingRows::default())?)?;
+        let durable = read_position(&self.begin_batch(&transaction, PendingRows::default())?)?;
         transaction.commit().or_fault("writing a checkpoint")?;
         self.forget_view();
         Ok(durable)
@@ -448,9 +457,9 @@ impl StateStore {
     /// Whether rows wait for a checkpoint that merges them into their tables.
     pub fn has_deferred_rows(&self) -> bool {
         blocking::assert_allowed();
-        let open = self.open_batches.lock();
-        if let WriteTransactionStatus::Open { pending, .. } = &*open {
-            return !pending.deferred.map.is_empty();
+        let status = self.open_batches.lock();
+        if let WriteTransactionStatus::Open(open) = &*status {
+            return !open.pending.deferred.map.is_empty();
         }
         !self.database().deferred.lock().map.is_empty()
     }
@@ -471,9 +480,9 @@ impl StateStore {
     /// [`rows_read`](Self::rows_read), which suits a reader of the whole state.
     pub(super) fn uncounted_view(&self) -> Result<StateReadView, Fault> {
         blocking::assert_allowed();
-        let mut open = self.open_batches.lock();
+        let mut status = self.open_batches.lock();
         let database = self.database();
-        database.with_disk_error(commit(&mut open, &database, self.tables))?;
+        database.with_disk_error(commit(&mut status, &database, self.tables))?;
         database.with_disk_error(StateReadView::open(&database, self.tables))
     }
 
@@ -549,13 +558,13 @@ impl StateStore {
         let at = durable.applied.map(|at| at.index);
         self.sums.lock().restart(at, sum);
         // Drop batches that were not committed, because they belong to the old state.
-        let mut open = self.open_batches.lock();
-        *open = WriteTransactionStatus::Committed;
+        let mut status = self.open_batches.lock();
+        *status = WriteTransactionStatus::Committed;
         // The consensus thread reads `self.database` and must not wait for the disk, so this lock
         // is held only for the swap.
         let old = std::mem::replace(&mut *self.database.write(), Arc::new(new));
         old.damage.set_in_use(false);
-        drop(open);
+        drop(status);
         drop(writing);
         self.forget_view();
         self.durable.lock().clone_from(&durable);
@@ -595,14 +604,10 @@ fn commit(
 ) -> Result<(), Fault> {
     match std::mem::replace(status, WriteTransactionStatus::Lost(None)) {
         WriteTransactionStatus::Committed => {}
-        WriteTransactionStatus::Open {
-            transaction,
-            pending,
-            ..
-        } => {
-            tail::append_all(&transaction, tables, pending.tails)?;
-            transaction.commit().or_fault("committing a batch")?;
-            *database.deferred.lock() = pending.deferred;
+        WriteTransactionStatus::Open(open) => {
+            tail::append_all(&open.transaction, tables, open.pending.tails)?;
+            open.transaction.commit().or_fault("committing a batch")?;
+            *database.deferred.lock() = open.pending.deferred;
         }
         WriteTransactionStatus::Lost(cause) => {
             return Err(mark_lost(status, "reading the state", cause));
@@ -640,7 +645,7 @@ fn open_or_create(
         drop(file);
         let loader = IncomingSnapshotWriter::new(disk, 0, tables, options, damage)?;
         let empty = loader.finish(SnapshotTotals::default())?;
-        return Ok(empty.put_in_place(STATE)?.0);
+        return empty.put_in_place(STATE).map(|(database, _)| database);
     }
     let mut state = StateDatabase::open(file, tables, options, damage)?;
     if disk.free_bytes().or_fault("looking for free space")? < options.compact_below_free_bytes {

@@ -53,16 +53,15 @@ struct OpenLog {
     /// positions. A *summary record* stores it in the log.
     summary: RaftLogSummary,
     entries: LogEntryIndex,
-    /// The files that are full, the oldest first, each with the last position of the log at its
-    /// end.
-    full_files: VecDeque<(Arc<LogFile>, Option<RaftLogPosition>)>,
+    /// All files but the last, the oldest first.
+    full_files: VecDeque<FullFile>,
     last_file: Arc<LogFile>,
     /// Offset at which the next record begins.
     end: u64,
-    /// The synced offset that the last summary record states; 0 if none was stated since opening.
-    marked_synced: u64,
+    /// The synced offset that the last summary record states, if any did since opening.
+    marked_synced: Option<u64>,
     /// Offset from which the scrub, the periodic search for damage, continues.
-    scrubbed: u64,
+    scrub_from: u64,
     /// Work for the writer thread that was not sent yet.
     next_flush: LogFlush,
     file_bytes_max: u64,
@@ -70,6 +69,18 @@ struct OpenLog {
     /// The locked folder. It is the last field, so that the lock lasts until the writer thread has
     /// ended.
     _lock: File,
+}
+
+/// A log file that gets no more records.
+struct FullFile {
+    file: Arc<LogFile>,
+    /// Position of the log's last entry when the file ended.
+    last: Option<RaftLogPosition>,
+}
+
+/// The index that follows a position; 0 without one.
+fn index_after(at: Option<RaftLogPosition>) -> u64 {
+    at.map_or(0, |at| at.index.saturating_add(1))
 }
 
 impl FileBackedRaftLog {
@@ -91,25 +102,26 @@ impl FileBackedRaftLog {
         // `full_files`, and the last one is taken out again below.
         let mut summary = RaftLogSummary::default();
         let mut entries = LogEntryIndex::new(options.cache_bytes);
-        let mut full_files = VecDeque::new();
+        let mut full_files = VecDeque::<FullFile>::new();
         let mut end = 0;
         reader::read_each(folder, |file_start, bytes, record| {
             if bytes.start == file_start {
-                full_files.push_back((Arc::new(LogFile::open(folder, file_start)?), None));
+                let file = Arc::new(LogFile::open(folder, file_start)?);
+                full_files.push_back(FullFile { file, last: None });
             }
             record.apply_to(&mut summary)?;
             end = bytes.end;
             entries.update(record, bytes, &summary)?;
             // A cached payload would keep the whole content of its file in memory.
             entries.clear_cache();
-            if let Some((_, last)) = full_files.back_mut() {
-                *last = summary.last;
+            if let Some(current) = full_files.back_mut() {
+                current.last = summary.last;
             }
             Ok(())
         })?;
         torn_tail::cut(folder, end)?;
         let last_file = match full_files.pop_back() {
-            Some((file, _)) => file,
+            Some(newest) => newest.file,
             None => Arc::new(LogFile::planned(folder, 0)),
         };
         let mark = SyncMark {
@@ -123,8 +135,8 @@ impl FileBackedRaftLog {
             writer: LogWriter::start(Arc::clone(&last_file), mark, options.preallocated_bytes)?,
             last_file,
             end,
-            marked_synced: 0,
-            scrubbed: 0,
+            marked_synced: None,
+            scrub_from: 0,
             next_flush: LogFlush::default(),
             file_bytes_max: options.file_bytes,
             _lock: lock,
@@ -147,10 +159,10 @@ impl FileBackedRaftLog {
         let synced = log.writer.synced();
         log.entries.shrink_cache(synced);
         // If more of the log is on disk by now, state that in a summary record.
-        if synced > log.marked_synced {
-            log.marked_synced = synced;
-            let mark = log.summary_record();
-            log.add(mark)?;
+        if synced > log.marked_synced.unwrap_or(0) {
+            log.marked_synced = Some(synced);
+            let record = log.summary_record();
+            log.add(record)?;
         }
         add(&mut log)?;
         log.flush(done)
@@ -161,7 +173,7 @@ impl OpenLog {
     fn summary_record(&self) -> LogRecord {
         LogRecord::Summary {
             summary: self.summary,
-            synced: (self.marked_synced > 0).then_some(self.marked_synced),
+            synced: self.marked_synced,
         }
     }
 
@@ -182,8 +194,9 @@ impl OpenLog {
 
     fn begin_file(&mut self) -> io::Result<()> {
         let next = Arc::new(self.last_file.next(self.end));
-        let full = std::mem::replace(&mut self.last_file, next);
-        self.full_files.push_back((full, self.summary.last));
+        let file = std::mem::replace(&mut self.last_file, next);
+        let last = self.summary.last;
+        self.full_files.push_back(FullFile { file, last });
         // Each file begins with a summary, so that the files before it can be removed.
         self.encode(&self.summary_record()).map(drop)
     }
@@ -200,9 +213,9 @@ impl OpenLog {
     fn flush(&mut self, done: RaftLogFlushCallback) -> io::Result<()> {
         let purged = self.summary.purged;
         // A full file is obsolete once the last position at its end has been purged.
-        let is_obsolete = |(_, last): &mut (_, _)| purged.is_some() && *last <= purged;
-        while let Some((file, _)) = self.full_files.pop_front_if(is_obsolete) {
-            self.next_flush.obsolete_files.push(file);
+        let is_obsolete = |full: &mut FullFile| purged.is_some() && full.last <= purged;
+        while let Some(full) = self.full_files.pop_front_if(is_obsolete) {
+            self.next_flush.obsolete_files.push(full.file);
         }
         self.next_flush.summary = self.summary;
         self.writer.send(std::mem::take(&mut self.next_flush), done)
@@ -213,6 +226,7 @@ impl OpenLog {
         let locations: Vec<_> = self.entries.locations(indexes).collect();
         let file_start = |bytes: &Range<u64>| self.file_at(bytes.start).start;
         let runs = locations.chunk_by(|(_, one), (_, next)| file_start(one) == file_start(next));
+        // A run is never empty, and all its records are in the file of the first.
         runs.map(|run| Extent {
             file: Arc::clone(self.file_at(run[0].1.start)),
             entries: run.to_vec(),
@@ -225,15 +239,15 @@ impl OpenLog {
         if offset >= self.last_file.start {
             return &self.last_file;
         }
-        let starts_before = |(file, _): &(Arc<LogFile>, _)| file.start <= offset;
-        &self.full_files[self.full_files.partition_point(starts_before) - 1].0
+        let starts_before = |full: &FullFile| full.file.start <= offset;
+        &self.full_files[self.full_files.partition_point(starts_before) - 1].file
     }
 }
 
 impl Drop for OpenLog {
     fn drop(&mut self) {
         // Ignore errors: only a committed position can still be unwritten, and the server does not
-        // depend on it.
+        // depend on it. As a callback, `drop` discards the result.
         let _ = self.flush(Box::new(drop));
     }
 }
@@ -278,7 +292,8 @@ impl DurableRaftLog for FileBackedRaftLog {
             }
             // `kept` is the last position that remains. If that entry was purged, `log.entries` no
             // longer has it.
-            let kept = if index == purged.map_or(0, |at| at.index + 1) {
+            let first_unpurged = purged.map_or(0, |at| at.index + 1);
+            let kept = if index == first_unpurged {
                 purged
             } else {
                 Some(log.entries.position_before(index)?)
@@ -333,6 +348,6 @@ impl DurableRaftLog for FileBackedRaftLog {
     fn disk_bytes(&self) -> u64 {
         let log = self.0.lock();
         let first = log.full_files.front();
-        log.end - first.map_or(&log.last_file, |(file, _)| file).start
+        log.end - first.map_or(&log.last_file, |full| &full.file).start
     }
 }

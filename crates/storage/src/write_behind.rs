@@ -66,6 +66,11 @@ enum FileOperation {
     Sync,
 }
 
+enum Progress {
+    StepDone,
+    QueueEmpty,
+}
+
 impl WriteBehindFile {
     pub(crate) fn new(file: Box<dyn RandomAccessStateFile>) -> Self {
         Self(Arc::new(SharedFile {
@@ -90,10 +95,10 @@ impl WriteBehindFile {
         let _draining = self.0.draining.lock();
         loop {
             match self.do_next() {
-                Ok(true) => {
+                Ok(Progress::StepDone) => {
                     self.0.steps_done.fetch_add(1, Ordering::Relaxed);
                 }
-                Ok(false) => return Ok(()),
+                Ok(Progress::QueueEmpty) => return Ok(()),
                 Err(error) => {
                     let mut queue = self.0.queue.write();
                     queue.error.get_or_insert(clone_error(&error));
@@ -119,32 +124,27 @@ impl WriteBehindFile {
         queue.operations.iter().map(bytes).sum()
     }
 
-    /// Does the first queued operation, or a slice of it. Returns false if there is none. An
-    /// operation stays in the queue while it is done, so that readers find its blocks and writers
-    /// queue up behind it.
-    fn do_next(&self) -> io::Result<bool> {
+    /// Does the first queued operation, or a slice of it. An operation stays in the queue while it
+    /// is done, so that readers find its blocks and writers queue up behind it.
+    fn do_next(&self) -> io::Result<Progress> {
         let SharedFile { file, queue, .. } = &*self.0;
         let locked_queue = queue.read();
         locked_queue.check()?;
         match locked_queue.operations.front() {
-            None => return Ok(false),
+            None => return Ok(Progress::QueueEmpty),
             Some(FileOperation::Write(blocks)) => {
                 let slice = blocks.iter().take(SLICE_BLOCKS);
                 let slice: Vec<_> = slice.map(|(at, block)| (*at, block.clone())).collect();
-                let is_synced_later = locked_queue.operations.len() > 1;
-                let has_more = blocks.len() > slice.len();
+                let has_later_operations = locked_queue.operations.len() > 1;
+                let has_more_slices = blocks.len() > slice.len();
                 drop(locked_queue);
-                // Adjacent blocks are written with one call.
-                for run in slice.chunk_by(|one, next| one.0 + BLOCK as u64 == next.0) {
-                    let blocks: Vec<&[u8]> = run.iter().map(|(_, block)| &**block).collect();
-                    file.write(run[0].0, &blocks.concat())?;
-                }
-                queue.write().remove_written(&slice);
-                // Sync between slices, so that a sync later in the queue has little left to write.
-                if has_more && is_synced_later {
+                self.write_slice(&slice)?;
+                // Consecutive writes are merged, so the next operation is a sync or a resize. Sync
+                // between slices, so that a later sync has little left to write.
+                if has_more_slices && has_later_operations {
                     file.sync_data()?;
                 }
-                return Ok(true);
+                return Ok(Progress::StepDone);
             }
             Some(&FileOperation::Resize { to, .. }) => {
                 drop(locked_queue);
@@ -156,7 +156,19 @@ impl WriteBehindFile {
             }
         }
         queue.write().operations.pop_front();
-        Ok(true)
+        Ok(Progress::StepDone)
+    }
+
+    /// Writes blocks of the first operation, in the order of their offsets, and dequeues them.
+    fn write_slice(&self, slice: &[(u64, Bytes)]) -> io::Result<()> {
+        // Adjacent blocks are written with one call.
+        for run in slice.chunk_by(|(at, _), (next_at, _)| *at + BLOCK as u64 == *next_at) {
+            let (offset, _) = run[0];
+            let blocks: Vec<&[u8]> = run.iter().map(|(_, block)| &**block).collect();
+            self.0.file.write(offset, &blocks.concat())?;
+        }
+        self.0.queue.write().remove_written(slice);
+        Ok(())
     }
 
     /// Runs `add` on the queue if operations are being queued, and `direct` on the file otherwise.
@@ -170,7 +182,8 @@ impl WriteBehindFile {
         // While operations are queued, new ones must queue up behind them. Only a deliberate bug of
         // the simulation lets them overtake.
         let may_overtake = is_planted(PlantedStorageBug::WriteOvertakesCheckpoint);
-        if queue.is_deferring || (!queue.operations.is_empty() && !may_overtake) {
+        let must_wait = !queue.operations.is_empty() && !may_overtake;
+        if queue.is_deferring || must_wait {
             return add(&mut queue);
         }
         drop(queue);

@@ -144,7 +144,8 @@ impl Reply {
         Self::WithCookies(Box::new(self), cookies.into_iter().collect())
     }
 
-    /// Gives a page the name, colour and logo of the organisation.
+    /// Gives a page the name, colour and logo of the organisation. A `LoginPage` becomes a `Page`,
+    /// which renders the same without a session.
     fn with_branding(self, web: &Web) -> Self {
         match self {
             Self::Page(page) | Self::LoginPage(page) => Self::Page(page.with_branding(web)),
@@ -217,14 +218,14 @@ pub(super) fn routes() -> Vec<(&'static str, String)> {
 
 /// Handles a web console request: adds the security headers, and records metrics and a trace.
 async fn handle(State(web): State<Arc<Web>>, request: Request) -> Response {
-    let name = match *request.method() {
+    let method_label = match *request.method() {
         Method::POST => "console/change",
         _ => "console/read",
     };
     let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
         frontend: &web,
-        method: metrics::MethodLabel::named(name),
+        method: metrics::MethodLabel::named(method_label),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
         deadline: REQUEST_TIMEOUT,
@@ -249,7 +250,7 @@ async fn handle(State(web): State<Arc<Web>>, request: Request) -> Response {
     };
     let prefix = ProxyPathPrefix::from_headers(request.headers());
     let responding = async { with_prefix(prefix, respond(&web, request).await) };
-    let response_code = |response: &Response| code(response.status());
+    let response_code = |response: &Response| metrics_code(response.status());
     let (mut response, permit) = envelope
         .run(responding, error_response, response_code)
         .await;
@@ -271,7 +272,7 @@ fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Response 
 }
 
 /// Returns the code of an HTTP status in metrics and traces.
-fn code(status: StatusCode) -> Code {
+fn metrics_code(status: StatusCode) -> Code {
     match status {
         StatusCode::CONFLICT => Code::Aborted,
         status => http_status::code(status),
@@ -290,8 +291,8 @@ fn path_and_route(parts: &Parts) -> (&str, Option<(Path, &str)>) {
 /// Routes a request: static files and uploads first, then pages with or without a session.
 async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    let (path, found) = path_and_route(&parts);
-    let route = found.map(|(route, _)| route);
+    let (path, route_and_name) = path_and_route(&parts);
+    let route = route_and_name.map(|(route, _)| route);
     if route == Some(Path::Style) {
         return assets::style();
     }
@@ -313,27 +314,26 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         Err((status, text)) => return plain(status, text),
     };
     let query = FormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
-    let is_login = route.is_some_and(|route| starts_session(web, route, &query, form.is_some()));
+    let is_anonymous =
+        route.is_some_and(|route| ignores_session(web, route, &query, form.is_some()));
     let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
     let language = web.choose_language(&ui_locales, None, &parts.headers);
     let reply = match authenticate(web, &parts).await {
-        Ok((_, Some(mut visit))) if !is_login => {
+        Ok((_, Some(mut visit))) if !is_anonymous => {
             let account = Some(&visit.visitor.account);
             visit.language = web.choose_language(&ui_locales, account, &parts.headers);
             visit.query = query;
             visit.form = form.unwrap_or_default();
-            return if live::wants_events(&parts) {
-                live::follow(visit, parts).await
-            } else {
-                let response = respond_authenticated(&visit, &parts).await;
-                // A form may succeed because another request has already made its change. Wait
-                // until all servers with a read lease have that change, so that the next page shows
-                // it.
-                if !parts.method.is_safe() {
-                    web.service.await_settled().await;
-                }
-                response
-            };
+            if live::wants_events(&parts) {
+                return live::follow(visit, parts).await;
+            }
+            let response = respond_authenticated(&visit, &parts).await;
+            // A form may succeed because another request has already made its change. Wait until
+            // all servers with a read lease have that change, so that the next page shows it.
+            if !parts.method.is_safe() {
+                web.service.await_settled().await;
+            }
+            return response;
         }
         Ok((caller, _)) => {
             respond_unauthenticated(web, caller, language, &parts, (route, path), &query, form)
@@ -345,9 +345,9 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     anonymous_response(reply.with_branding(web), &parts.headers)
 }
 
-/// Whether a request is part of a new login. It is then handled as unauthenticated, even if the
-/// browser already has a session.
-fn starts_session(web: &Web, route: Path, query: &FormValues, has_form: bool) -> bool {
+/// Whether a request is part of a new login or a password reset. It is then handled as
+/// unauthenticated, even if the browser already has a session.
+fn ignores_session(web: &Web, route: Path, query: &FormValues, has_form: bool) -> bool {
     if route == Path::ConsoleLogin {
         return has_form || query.find(login::AGAIN).is_some();
     }
@@ -443,7 +443,7 @@ async fn respond_unauthenticated(
         }
         (Some(Path::ConsoleLogin), None) => {
             let forms = LoginForms::from_parameters(web, language, query);
-            Ok(Reply::LoginPage(forms.first_page("")))
+            Ok(Reply::LoginPage(forms.first_page(/* name */ "")))
         }
         // Log out even if the session has timed out: the user may still be logged in to its apps.
         (Some(Path::ConsoleLogout), Some(_)) => {
@@ -457,7 +457,8 @@ async fn respond_unauthenticated(
         }
         // Any other form is rejected, because its session has ended.
         (_, Some(_)) => {
-            let page = LoginForms::for_console(web, language, CONSOLE).first_page("");
+            let page =
+                LoginForms::for_console(web, language, CONSOLE).first_page(/* name */ "");
             Ok(page.forbidden("problem-session-ended").into())
         }
     }
@@ -472,6 +473,7 @@ async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
     }
     let mut outcome = routes::answer(visit, &parts.headers).await;
     match &mut outcome {
+        // The navigation bar shows how many requests wait for the visitor's answer.
         Ok(Reply::Page(_)) => navigation::count_requests(visit).await,
         Ok(Reply::To(to)) => keep_tab(to, visit.form.get(TAB)),
         Ok(_) | Err(_) => {}
@@ -511,6 +513,7 @@ fn not_found_page(visit: &Visit) -> Page {
         .link(language.text("problem-back"), Url::Console)
 }
 
+/// Creates the response to a request with a session.
 fn response(reply: Reply, visit: &Visit) -> Response {
     render(reply, Some(visit), visit.prefix.as_ref())
 }
@@ -520,6 +523,8 @@ fn anonymous_response(reply: Reply, headers: &HeaderMap) -> Response {
     render(reply, None, ProxyPathPrefix::from_headers(headers).as_ref())
 }
 
+/// Converts a reply to HTTP. With a `visit`, a page gets the branding and the navigation bar;
+/// without one, the caller has to add the branding.
 fn render(reply: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>) -> Response {
     let has_navigation = !matches!(reply, Reply::LoginPage(_));
     match reply {

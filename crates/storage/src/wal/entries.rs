@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, io, ops::Range};
 
-use super::record::LogRecord;
+use super::{index_after, record::LogRecord};
 use crate::log::{LogPayload, RaftLogPosition, RaftLogSummary};
 
 /// The entries of the log that are neither purged nor truncated.
@@ -47,40 +47,42 @@ impl LogEntryIndex {
         bytes: Range<u64>,
         summary: &RaftLogSummary,
     ) -> io::Result<()> {
-        if let LogRecord::Entry(at, payload) = record {
-            if self.locations.is_empty() {
-                self.first = at.index;
-            } else if at.index != self.next() {
-                let why = format!("the log is missing the entry before {at}");
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
-            }
-            let term = at.term;
-            let location = LogEntryLocation { term, bytes };
-            self.cached_bytes += location.size();
-            self.cache.push_back(payload.clone());
-            self.locations.push_back(location);
+        let LogRecord::Entry(at, payload) = record else {
+            self.remove_truncated_and_purged(summary);
             return Ok(());
+        };
+        if self.locations.is_empty() {
+            self.first = at.index;
+        } else if at.index != self.next_index() {
+            let why = format!("the log is missing the entry before {at}");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
         }
-        // Any other record may have removed entries. Drop those that `summary` no longer covers:
-        // truncated ones from the back, then purged ones from the front.
-        let next_index =
-            |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
-        while self.next() > next_index(summary.last)
+        let term = at.term;
+        let location = LogEntryLocation { term, bytes };
+        self.cached_bytes += location.size();
+        self.cache.push_back(payload.clone());
+        self.locations.push_back(location);
+        Ok(())
+    }
+
+    /// Drops the entries that `summary` no longer covers: truncated ones from the back, then purged
+    /// ones from the front.
+    fn remove_truncated_and_purged(&mut self, summary: &RaftLogSummary) {
+        while self.next_index() > index_after(summary.last)
             && let Some(truncated) = self.locations.pop_back()
         {
             if self.cache.pop_back().is_some() {
                 self.cached_bytes -= truncated.size();
             }
         }
-        while self.first < next_index(summary.purged) && !self.locations.is_empty() {
+        while self.first < index_after(summary.purged) && !self.locations.is_empty() {
             // The cache has the newest entries, so it has the first one only if it has all.
             if self.cache.len() == self.locations.len() {
-                self.evict();
+                self.evict_oldest();
             }
             self.locations.pop_front();
             self.first += 1;
         }
-        Ok(())
     }
 
     /// Evicts the oldest payloads while the cache is too large, if their records end at the offset
@@ -88,7 +90,7 @@ impl LogEntryIndex {
     pub(super) fn shrink_cache(&mut self, synced: u64) {
         while self.cached_bytes > self.cached_bytes_max && self.oldest_cached().bytes.end <= synced
         {
-            self.evict();
+            self.evict_oldest();
         }
     }
 
@@ -98,7 +100,7 @@ impl LogEntryIndex {
         self.cached_bytes = 0;
     }
 
-    fn evict(&mut self) {
+    fn evict_oldest(&mut self) {
         self.cached_bytes -= self.oldest_cached().size();
         self.cache.pop_front();
     }
@@ -108,13 +110,13 @@ impl LogEntryIndex {
     }
 
     /// Log index after the last entry.
-    fn next(&self) -> u64 {
+    fn next_index(&self) -> u64 {
         self.first + self.locations.len() as u64
     }
 
     /// Log index from which all entries are cached.
     pub(super) fn first_cached(&self) -> u64 {
-        self.next() - self.cache.len() as u64
+        self.next_index() - self.cache.len() as u64
     }
 
     /// The existing entries with these indexes, each with the offsets of its record.
@@ -122,7 +124,7 @@ impl LogEntryIndex {
         &self,
         indexes: Range<u64>,
     ) -> impl Iterator<Item = (RaftLogPosition, Range<u64>)> {
-        (indexes.start.max(self.first)..indexes.end.min(self.next())).map(|index| {
+        (indexes.start.max(self.first)..indexes.end.min(self.next_index())).map(|index| {
             let LogEntryLocation { term, bytes } = &self.locations[(index - self.first) as usize];
             (RaftLogPosition { term: *term, index }, bytes.clone())
         })

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use rustix::io::Errno;
 
 use super::{
-    files,
+    files, index_after,
     record::{LogRecord, UnreadableLogRecord},
     sync_mark::SyncMark,
 };
@@ -51,39 +51,41 @@ pub(crate) fn read_each(
 ) -> io::Result<RaftLogFilesSummary> {
     let mark = SyncMark::read(folder);
     let files = files::list(folder)?;
+    // Files at the end may have no complete record yet. Those before them count as started.
     let started_files = count_started_files(&files)?;
     let mut totals = RaftLogFilesSummary::default();
     let mut summary = RaftLogSummary::default();
     let mut end = 0;
-    // Index of the first entry that the files can provide.
-    let mut first_index = u64::MAX;
-    let next_index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
+    // Index of the first entry that the files can provide; `None` until a record is read.
+    let mut first_index: Option<u64> = None;
     for (n, (start, path)) in files.iter().enumerate() {
         let file = LogFileContent::read(*start, path)?;
-        // Each file must begin where the previous one ends, unless it comes after the started files
-        // and so has no valid record. The oldest file may begin anywhere, because purged files are
-        // removed; but then some file must have a record.
         let is_contiguous = if n == 0 {
+            // Purging removes files, so the oldest may begin anywhere. But then the record of that
+            // purge must be in some file.
             *start == 0 || started_files > 0
         } else {
-            *start == end || n >= started_files
+            // A file that is not started has no records that would have to follow the earlier ones.
+            n >= started_files || *start == end
         };
         if !is_contiguous {
-            return Err(file.refused(0, "the file before it is missing or truncated"));
+            return Err(file.damage_at(0, "the file before it is missing or truncated"));
         }
         totals.files += 1;
         totals.bytes += file.bytes.len() as u64;
         let (valid_bytes, damage) = file.read_records(0, |bytes, record| {
             record.apply_to(&mut summary)?;
-            first_index = first_index.min(next_index(summary.last));
+            let next_index = index_after(summary.last);
+            first_index = Some(first_index.map_or(next_index, |first| first.min(next_index)));
             end = bytes.end;
             each(*start, bytes, record)
         })?;
         if let Some(damage) = damage {
             // Only the end of the log can be torn.
-            if n + 1 < started_files {
+            let is_next_file_started = n + 1 < started_files;
+            if is_next_file_started {
                 let why = format!("files follow it: {}", damage.error);
-                return Err(file.refused(valid_bytes, &why));
+                return Err(file.damage_at(valid_bytes, &why));
             }
             file.check_is_torn(valid_bytes, &damage, mark.offset)?;
             totals.torn += file.written_bytes_from(valid_bytes) as u64;
@@ -93,8 +95,8 @@ pub(crate) fn read_each(
     if end < mark.offset {
         return Err(end_is_missing(end, mark));
     }
-    if started_files > 0 && first_index > next_index(summary.purged) {
-        let from = next_index(summary.purged);
+    let from = index_after(summary.purged);
+    if let Some(first_index) = first_index.filter(|first| *first > from) {
         let to = first_index - 1;
         let why = format!("its oldest file is missing, which held entries {from} to {to}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
@@ -192,7 +194,7 @@ impl LogFileContent {
     }
 
     /// The error for a damaged record at the offset `at` of this file.
-    pub(super) fn refused(&self, at: usize, why: &str) -> io::Error {
+    pub(super) fn damage_at(&self, at: usize, why: &str) -> io::Error {
         files::damaged(&self.path, at as u64, why)
     }
 }

@@ -1,7 +1,8 @@
 //! Records of the log, and their encoding.
 //!
-//! A record is its type (4 bytes), its fields, and the CRC-32 of both (8 bytes). Numbers are
-//! big-endian. An optional field begins with the byte 0 or 1. Every value has one encoding only.
+//! A record is its type (4 bytes), its fields, and the CRC-32 of both (widened to 8 bytes). Numbers
+//! are big-endian. An optional field begins with the byte 0 or 1. Every value has one encoding
+//! only.
 
 use std::io;
 
@@ -15,12 +16,18 @@ pub(super) const TYPE_BYTES: usize = 4;
 /// payload and is the longest head.
 pub(super) const HEAD_BYTES_MAX: usize = 91;
 
+// Types of a record.
 const VOTE: u32 = 0;
 const ENTRY: u32 = 1;
 const COMMITTED: u32 = 2;
 const TRUNCATED_AFTER: u32 = 3;
 const PURGED: u32 = 4;
 const SUMMARY: u32 = 5;
+
+// Kinds of an entry's payload.
+const BLANK: u8 = 0;
+const COMMAND: u8 = 1;
+const MEMBERSHIP: u8 = 2;
 
 /// The first field of a summary.
 const SUMMARY_VERSION: u8 = 1;
@@ -59,7 +66,7 @@ pub(crate) struct UnreadableLogRecord {
 
 impl LogRecord {
     /// Adds the effect of this record to the summary of the records before it. Fails if it
-    /// contradicts them.
+    /// contradicts them; `log` is changed even then.
     pub(super) fn apply_to(&self, log: &mut RaftLogSummary) -> io::Result<()> {
         let before = *log;
         let is_valid = match self {
@@ -81,7 +88,7 @@ impl LogRecord {
             Self::Committed(at) => {
                 log.committed = Some(*at);
                 // The committed position never moves back, and never passes the last entry.
-                (before.committed..=before.last).contains(&log.committed)
+                before.committed <= Some(*at) && Some(*at) <= before.last
             }
             Self::TruncatedAfter(kept) => {
                 log.last = before.last.min(*kept);
@@ -90,6 +97,7 @@ impl LogRecord {
             }
             Self::Purged(at) => {
                 log.purged = before.purged.max(Some(*at));
+                // A purge may go beyond the last entry. The log then continues after `at`.
                 log.last = before.last.max(Some(*at));
                 true
             }
@@ -115,9 +123,9 @@ impl LogRecord {
             }
             Self::Entry(at, payload) => {
                 let kind = match payload {
-                    LogPayload::Blank => 0,
-                    LogPayload::Command(_) => 1,
-                    LogPayload::Membership(_) => 2,
+                    LogPayload::Blank => BLANK,
+                    LogPayload::Command(_) => COMMAND,
+                    LogPayload::Membership(_) => MEMBERSHIP,
                 };
                 let bytes = payload.bytes();
                 if bytes.len() > PAYLOAD_BYTES_MAX {
@@ -246,10 +254,10 @@ impl LogRecordDecoder<'_> {
         let start = self.advance(length)?;
         let bytes = self.content.slice(start..self.at);
         match kind {
-            0 if bytes.is_empty() => Ok(LogPayload::Blank),
-            0 => Err(invalid("blank log entry that is not empty".to_owned())),
-            1 => Ok(LogPayload::Command(bytes)),
-            2 => Ok(LogPayload::Membership(bytes)),
+            BLANK if bytes.is_empty() => Ok(LogPayload::Blank),
+            BLANK => Err(invalid("blank log entry that is not empty".to_owned())),
+            COMMAND => Ok(LogPayload::Command(bytes)),
+            MEMBERSHIP => Ok(LogPayload::Membership(bytes)),
             other => Err(invalid(format!("log entry of unknown kind {other}"))),
         }
     }
@@ -290,7 +298,8 @@ impl LogRecordDecoder<'_> {
         Ok(std::array::from_fn(|at| self.content[start + at]))
     }
 
-    /// Skips this many bytes, and returns the offset of the first.
+    /// Skips this many bytes, and returns the offset of the first. If there are too few, fails with
+    /// `at` at the end of the content.
     fn advance(&mut self, bytes: usize) -> io::Result<usize> {
         let start = self.at;
         self.at = self.content.len().min(start + bytes);

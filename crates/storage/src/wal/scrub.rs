@@ -13,30 +13,31 @@ use parking_lot::Mutex;
 use super::{OpenLog, files::LogFile, reader::LogFileContent};
 use crate::{log::LogDamage, page_cache};
 
-/// Checks the next file, and returns its damage, if any. `scrubbed` does not advance past a damaged
+/// Checks the next file, and returns its damage, if any. The scrub does not advance past a damaged
 /// file, so every call reports it until it is purged.
 pub(super) fn next_file(log: &Mutex<OpenLog>) -> io::Result<Option<LogDamage>> {
-    let (file, end) = log.lock().file_to_scrub();
-    let checked = check(&file, end.saturating_sub(file.start));
+    let (file, synced_end) = log.lock().file_to_scrub();
+    let checked = check(&file, synced_end.saturating_sub(file.start));
     let mut log = log.lock();
     let is_last = file.start == log.last_file.start;
     let Err(error) = checked else {
-        log.scrubbed = if is_last { 0 } else { end };
+        // After the last file, start again with the oldest.
+        log.scrub_from = if is_last { 0 } else { synced_end };
         return Ok(None);
     };
     // Close the damaged file, so that it gets no more records and a purge can remove it.
     if is_last {
         log.begin_file()?;
     }
-    // The file may have been purged while it was read.
-    let found = log
+    // The damaged file is now among the full ones, unless it was purged while it was read.
+    let full = log
         .full_files
         .iter()
-        .find(|(full_file, _)| full_file.start == file.start);
-    let damage = found.map(|(_, last)| LogDamage {
+        .find(|full| full.file.start == file.start);
+    let damage = full.map(|full| LogDamage {
         file: file.path.clone(),
         error,
-        last: *last,
+        last: full.last,
     });
     // Send the new file, if one was begun, to the writer thread. Nobody waits for the result.
     log.flush(Box::new(drop))?;
@@ -47,10 +48,10 @@ impl OpenLog {
     /// The first file after the scrubbed part of the log, and the offset in the log up to which it
     /// is synced.
     fn file_to_scrub(&self) -> (Arc<LogFile>, u64) {
-        let full = self.full_files.iter().map(|(file, _)| file);
+        let full = self.full_files.iter().map(|full| &full.file);
         let mut files = full
             .chain([&self.last_file])
-            .skip_while(|file| file.start < self.scrubbed);
+            .skip_while(|file| file.start < self.scrub_from);
         let file = files.next().unwrap_or(&self.last_file);
         let end = files.next().map_or(self.end, |next| next.start);
         (Arc::clone(file), end.min(self.writer.synced()))

@@ -8,7 +8,7 @@
 use std::{io, path::Path};
 
 use super::{
-    files,
+    files, index_after,
     reader::{LogFileContent, end_is_missing},
     record::LogRecord,
     sync_mark::SyncMark,
@@ -54,7 +54,7 @@ impl LogTail {
                 Err(error) => return Err(error),
             };
             if *start != end {
-                tail.open_gap(file.refused(0, "the file before it is missing or truncated"));
+                tail.open_gap(file.damage_at(0, "the file before it is missing or truncated"));
             }
             end = tail.read_file(&file, mark, n + 1 == files.len())?;
         }
@@ -84,6 +84,7 @@ impl LogTail {
         loop {
             let (at, damage) = file.read_records(from, |bytes, record| {
                 self.add(record);
+                // The sync mark acts as a summary record at its offset.
                 if bytes.end == mark.offset {
                     self.add(&mark.record());
                 }
@@ -93,17 +94,22 @@ impl LogTail {
             // A half-written end of the last file was never acknowledged, so it is not a gap.
             let is_torn =
                 |damage: &_| is_last && file.check_is_torn(at, damage, mark.offset).is_ok();
-            let Some(damage) = damage.filter(|damage| !is_torn(damage)) else {
-                self.is_end_proven &= at >= file.zeros_from;
-                return Ok(end);
+            let damage = match damage {
+                Some(damage) if !is_torn(&damage) => damage,
+                Some(_) | None => {
+                    let has_half_written_bytes = at < file.zeros_from;
+                    self.is_end_proven &= !has_half_written_bytes;
+                    return Ok(end);
+                }
             };
-            self.open_gap(file.refused(at, &format!("unreadable: {}", damage.error)));
+            self.open_gap(file.damage_at(at, &format!("unreadable: {}", damage.error)));
             let next = file.records_after(at).next().map(|(next, _)| next);
             // Resume at the next readable record, or at the sync mark if that comes first. The mark
             // is at a record boundary too, and its summary may close the gap. If it is outdated,
             // more damage may follow it.
             let mark_in_file = mark.offset.saturating_sub(file.start) as usize;
-            if (at + 1..=next.unwrap_or(file.bytes.len())).contains(&mark_in_file) {
+            let gap_end = next.unwrap_or(file.bytes.len());
+            if at < mark_in_file && mark_in_file <= gap_end {
                 self.add(&mark.record());
                 from = mark_in_file;
             } else if let Some(next) = next {
@@ -123,33 +129,15 @@ impl LogTail {
         // A record after a gap may contradict those before it. It has its effect anyway.
         let _ = record.apply_to(&mut self.summary);
         match record {
-            LogRecord::Entry(at, payload) => {
-                // The checkpoint or `entries` already has this entry.
-                if self.continue_from(Some(*at)) {
-                    return;
-                }
-                // A gap may hide that a later leader has replaced the entries before this one.
-                let is_reliable = self.gap.is_none()
-                    || self
-                        .entries
-                        .last()
-                        .is_none_or(|(last, _)| last.term == at.term);
-                if at.index == self.next_index() && is_reliable {
-                    self.entries.push((*at, payload.clone()));
-                    self.gap = None;
-                } else {
-                    self.record_missing_entry();
-                }
-            }
+            LogRecord::Entry(at, payload) => self.add_entry(*at, payload),
             LogRecord::TruncatedAfter(last)
             | LogRecord::Summary {
                 summary: RaftLogSummary { last, .. },
                 ..
-            } => {
-                if !self.continue_from(*last) {
-                    self.record_missing_entry();
-                }
-            }
+            } => match self.count_entries_up_to(*last) {
+                Some(kept) => self.continue_after(kept),
+                None => self.record_missing_entry(),
+            },
             LogRecord::Purged(_) if self.summary.purged > self.last() => {
                 self.record_missing_entry()
             }
@@ -157,30 +145,52 @@ impl LogTail {
         }
     }
 
-    /// Truncates the entries after `last` and clears the gap, if the checkpoint or one of the
-    /// entries contains `last`. Returns false otherwise.
-    fn continue_from(&mut self, last: Option<RaftLogPosition>) -> bool {
-        let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
-        // The checkpoint covers `last` if its position or its index is at least as high. A
-        // checkpoint can be a received snapshot, and an entry beyond it with an older term was
-        // never committed.
-        let kept = if last <= self.checkpoint || index(last) <= index(self.checkpoint) {
-            0
-        } else if let Ok(n) = self
+    fn add_entry(&mut self, at: RaftLogPosition, payload: &LogPayload) {
+        // The checkpoint or `entries` already has this entry.
+        if let Some(kept) = self.count_entries_up_to(Some(at)) {
+            self.continue_after(kept);
+            return;
+        }
+        // A gap may hide that a later leader has replaced the entries before this one. The leader
+        // of one term never replaces its own.
+        let has_new_term = self
             .entries
-            .binary_search_by_key(&last, |(at, _)| Some(*at))
-        {
-            n + 1
-        } else {
-            return false;
-        };
+            .last()
+            .is_some_and(|(last, _)| last.term != at.term);
+        let may_be_replaced = self.gap.is_some() && has_new_term;
+        if at.index != self.next_index() || may_be_replaced {
+            self.record_missing_entry();
+            return;
+        }
+        self.entries.push((at, payload.clone()));
+        self.gap = None;
+    }
+
+    /// The number of `entries` up to and including `position`: 0 if the checkpoint covers it, and
+    /// `None` if neither the checkpoint nor `entries` has it.
+    fn count_entries_up_to(&self, position: Option<RaftLogPosition>) -> Option<usize> {
+        let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
+        // Positions are ordered by term first, so the first test also covers a higher index with
+        // an older term. Such an entry can remain if the checkpoint is a received snapshot, and
+        // was never committed.
+        if position <= self.checkpoint || index(position) <= index(self.checkpoint) {
+            return Some(0);
+        }
+        let found = self
+            .entries
+            .binary_search_by_key(&position, |(at, _)| Some(*at));
+        found.ok().map(|n| n + 1)
+    }
+
+    /// Keeps only the first `kept` entries, because a record has shown that the log continues after
+    /// them. This closes the gap, if any.
+    fn continue_after(&mut self, kept: usize) {
         self.entries.truncate(kept);
         self.gap = None;
-        true
     }
 
     fn next_index(&self) -> u64 {
-        self.last().map_or(0, |last| last.index.saturating_add(1))
+        index_after(self.last())
     }
 
     fn record_missing_entry(&mut self) {

@@ -54,38 +54,45 @@ impl LogFileContent {
         synced: u64,
     ) -> io::Result<()> {
         let UnreadableLogRecord { read_to, error } = damage;
-        if self.start + (at as u64) < synced || self.was_synced(at) {
+        let is_before_sync_mark = self.start + (at as u64) < synced;
+        if is_before_sync_mark || self.later_record_proves_sync(at) {
             let why = format!("it was on the disk already: {error}");
-            return Err(self.refused(at, &why));
+            return Err(self.damage_at(at, &why));
         }
         // Only preallocated zeros follow, so the log simply ends here.
         if at >= self.zeros_from {
             return Ok(());
         }
-        // A power cut explains the damage if the record is cut off, or has an unwritten sector.
-        //
-        // The record is cut off if decoding ran into the preallocated zeros, and no valid record
-        // follows. The zeros may begin within a sector, if its page reached the disk while the
-        // record was being copied into it. Decoding must then have read at least four of them,
-        // because fewer could be the real end of a checksum.
-        let written_end = self.zeros_from.next_multiple_of(SECTOR_BYTES);
-        let reads_past_end = error.kind() == io::ErrorKind::UnexpectedEof
-            || *read_to > written_end
-            || *read_to >= self.zeros_from + size_of::<u32>();
-        let is_cut_off = reads_past_end && self.records_after(at).next().is_none();
         // The sectors that the decoder has read, without those that follow the written data.
-        let sectors = at / SECTOR_BYTES..written_end.min(*read_to).div_ceil(SECTOR_BYTES);
-        let looks_torn = is_cut_off || self.has_unwritten_sector(at, sectors);
+        let sectors = at / SECTOR_BYTES..self.written_end().min(*read_to).div_ceil(SECTOR_BYTES);
+        let looks_torn = self.is_cut_off(at, damage) || self.has_unwritten_sector(at, sectors);
         if looks_torn && !self.has_flipped_bit(at) {
             return Ok(());
         }
         let why = format!("a power failure cannot explain the damage: {error}");
-        Err(self.refused(at, &why))
+        Err(self.damage_at(at, &why))
     }
 
-    /// Whether the record at this offset becomes valid if one bit of its head is flipped. A flipped
-    /// bit in the type, length or a flag can make a record seem longer, so that it looks cut off.
-    /// Bits in a sector that may be unwritten do not count.
+    /// Whether the unreadable record at this offset is the last one, and its end was never written.
+    fn is_cut_off(&self, at: usize, damage: &UnreadableLogRecord) -> bool {
+        let passes_end_of_file = damage.error.kind() == io::ErrorKind::UnexpectedEof;
+        let enters_zero_sector = damage.read_to > self.written_end();
+        // The preallocated zeros may also begin within a sector, if its page reached the disk while
+        // the record was being copied into it. Decoding must then have read at least four of them,
+        // because fewer could be the real end of a checksum.
+        let ends_in_zeros = damage.read_to >= self.zeros_from + size_of::<u32>();
+        let is_incomplete = passes_end_of_file || enters_zero_sector || ends_in_zeros;
+        is_incomplete && self.records_after(at).next().is_none()
+    }
+
+    /// Offset in the file at which the last sector with anything but zeros ends.
+    fn written_end(&self) -> usize {
+        self.zeros_from.next_multiple_of(SECTOR_BYTES)
+    }
+
+    /// Whether the record at this offset becomes valid if one bit of its head (all that precedes
+    /// the payload) is flipped. A flipped bit in the type, length or a flag can make a record seem
+    /// longer, so that it looks cut off. Bits in a sector that may be unwritten do not count.
     fn has_flipped_bit(&self, at: usize) -> bool {
         let flip = |bytes: Bytes, bit: usize| {
             let mut bytes = BytesMut::from(bytes);
@@ -118,7 +125,7 @@ impl LogFileContent {
 
     /// Whether a later log record contains a synced position beyond this offset. Then the log
     /// record at this offset had been on disk.
-    fn was_synced(&self, at: usize) -> bool {
+    fn later_record_proves_sync(&self, at: usize) -> bool {
         let offset = self.start + at as u64;
         self.records_after(at).any(
             |(_, record)| matches!(record, LogRecord::Summary { synced, .. } if synced > Some(offset)),
@@ -132,8 +139,8 @@ impl LogFileContent {
         sectors.any(|sector| {
             let from = at.max(sector * SECTOR_BYTES);
             let to = self.bytes.len().min((sector + 1) * SECTOR_BYTES);
-            let of_type_only = from == at && to - from < TYPE_BYTES;
-            !of_type_only && self.bytes[from..to].iter().all(|byte| *byte == 0)
+            let has_only_type_prefix = from == at && to - from < TYPE_BYTES;
+            !has_only_type_prefix && self.bytes[from..to].iter().all(|byte| *byte == 0)
         })
     }
 

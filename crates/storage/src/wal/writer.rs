@@ -34,7 +34,7 @@ use crate::{
 const PAGE_BYTES: u64 = 4096;
 
 /// Time without a flush after which the sync mark is synced itself.
-const IDLE: Duration = Duration::from_secs(1);
+const MARK_SYNC_DELAY: Duration = Duration::from_secs(1);
 
 /// Records that must reach the disk, and files to remove after that.
 #[derive(Default)]
@@ -90,7 +90,7 @@ impl LogWriterProgress {
     }
 
     /// Runs `work` unless there was an error, and stores its error. `doing` describes the work.
-    fn attempt(&self, doing: &str, work: impl FnOnce() -> io::Result<()>) {
+    fn run_unless_failed(&self, doing: &str, work: impl FnOnce() -> io::Result<()>) {
         if self.error.get().is_none()
             && let Err(error) = work()
         {
@@ -168,20 +168,22 @@ impl Drop for LogWriter {
     }
 }
 
+/// The writer thread. It ends when the queue is closed and empty.
 fn run(
     mut last: LastLogFile,
     mark_file: &File,
     flushes: &mpsc::Receiver<(LogFlush, RaftLogFlushCallback)>,
     progress: &LogWriterProgress,
 ) {
-    // Waits for the next flush. Syncs the mark after `IDLE` without one, and when the queue closes.
-    let next = || {
-        flushes.recv_timeout(IDLE).or_else(|_| {
-            progress.attempt("syncing the log's mark", || fsync::sync_data(mark_file));
-            flushes.recv()
-        })
+    let wait_for_flush = || {
+        if let Ok(flush) = flushes.recv_timeout(MARK_SYNC_DELAY) {
+            return Ok(flush);
+        }
+        // The log is idle or closing, so there is time to sync the mark itself.
+        progress.run_unless_failed("syncing the log's mark", || fsync::sync_data(mark_file));
+        flushes.recv()
     };
-    while let Ok((mut flush, done)) = next() {
+    while let Ok((mut flush, done)) = wait_for_flush() {
         let mut callbacks = vec![done];
         for (later, done) in flushes.try_iter() {
             flush.merge(later);
@@ -190,7 +192,7 @@ fn run(
         // The order matters: the mark must never be ahead of the synced records, the callbacks
         // acknowledge only after both are written, and files are removed only after the record that
         // purges them is on disk.
-        progress.attempt("writing the last log file", || {
+        progress.run_unless_failed("writing the last log file", || {
             let offset = last.write_and_sync(flush.records)?;
             let summary = flush.summary;
             progress.synced.store(offset, Ordering::Release);
@@ -199,10 +201,10 @@ fn run(
         for done in callbacks {
             done(progress.check());
         }
-        progress.attempt("removing an old log file", || remove(&flush.obsolete_files));
+        progress.run_unless_failed("removing an old log file", || remove(&flush.obsolete_files));
     }
     // If this fails, the next start removes the zeros.
-    progress.attempt("closing the last log file", || last.close());
+    progress.run_unless_failed("closing the last log file", || last.close());
 }
 
 /// Removes files, the oldest first. The record that makes them obsolete is on disk.
@@ -235,7 +237,9 @@ impl LastLogFile {
             if file.start != self.file.start {
                 self.close()?;
                 file.create()?;
-                (self.file, self.length, self.allocated) = (file, 0, 0);
+                self.file = file;
+                self.length = 0;
+                self.allocated = 0;
             }
             self.file.handle()?.write_all_at(&bytes, self.length)?;
             self.length += bytes.len() as u64;
@@ -252,11 +256,13 @@ impl LastLogFile {
         Ok(self.file.start + self.length)
     }
 
+    /// Writes zeros after the records up to a multiple of `preallocated_bytes`, one page at a time.
     fn preallocate(&mut self) -> io::Result<()> {
         self.allocated = self.allocated.max(self.length);
         let target = self.length.next_multiple_of(self.preallocated_bytes);
         while self.allocated < target {
-            let end = target.min((self.allocated + 1).next_multiple_of(PAGE_BYTES));
+            let page_end = (self.allocated + 1).next_multiple_of(PAGE_BYTES);
+            let end = target.min(page_end);
             let zeros = &[0; PAGE_BYTES as usize][..(end - self.allocated) as usize];
             self.file.handle()?.write_all_at(zeros, self.allocated)?;
             self.allocated = end;
