@@ -70,21 +70,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut rows = Vec::new();
     for (listed, service) in clients(&reader).await? {
         let app = listed.app;
-        let parsed = App::parse(&service);
-        let kinds = parsed.kinds();
-        let open_to = reader.open_to(&service).await?;
-        let names = open_to.groups().iter().map(|group| group.name().to_owned());
-        let mut groups: Vec<_> = names.collect();
-        // Without group names, say in words who has access. Nobody is assigned to an M2M
-        // application.
-        if groups.is_empty() && kinds != [Kind::Machine] {
-            let open = match open_to {
-                OpenTo::Groups(_) => "nobody",
-                OpenTo::Everybody if parsed.needs_scope() => "everybody with a scope",
-                OpenTo::Everybody => "everybody",
-            };
-            groups.push(open.to_owned());
-        }
+        let kinds = App::parse(&service).kinds();
+        let assignees = assignees(&reader, &service).await?;
         let protocol = if uses_saml(&service) {
             "SAML"
         } else {
@@ -98,7 +85,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             link(visit, &app),
             HtmlTableCell::lines(types.collect()),
             HtmlTableCell::text(&app.registration.client_id),
-            HtmlTableCell::lines(groups),
+            HtmlTableCell::lines(assignees),
             HtmlTableCell::badge(if listed.is_active {
                 Tone::Good.badge("active")
             } else {
@@ -119,6 +106,24 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     Ok(Reply::Page(
         page.section(PageSection::default().lead(lead).table(table)),
     ))
+}
+
+/// Says who has access to an app: the names of its groups or, without any, a description.
+async fn assignees(reader: &Reader, app: &DirectoryObject) -> Result<Vec<String>, ServiceError> {
+    let parsed = App::parse(app);
+    let open_to = reader.open_to(app).await?;
+    let names = open_to.groups().iter().map(|group| group.name().to_owned());
+    let names: Vec<_> = names.collect();
+    // An M2M application has no users, so it needs no description.
+    if !names.is_empty() || parsed.kinds() == [Kind::Machine] {
+        return Ok(names);
+    }
+    let description = match open_to {
+        OpenTo::Groups(_) => "nobody",
+        OpenTo::Everybody if parsed.needs_scope() => "everybody with a scope",
+        OpenTo::Everybody => "everybody",
+    };
+    Ok(vec![description.to_owned()])
 }
 
 /// Creates the cell with an app's icon and name.
@@ -216,6 +221,7 @@ fn settings(
     app: &DirectoryObject,
     secret: Option<&str>,
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
+    // There is at least one kind. An app that is also an API gets the settings of both.
     let kinds = App::parse(app).kinds();
     let section = PageSection::new(&format!("Settings for the {}", kinds[0].name()));
     let sso = match visit.service().sso().availability()? {
@@ -289,35 +295,11 @@ pub(super) async fn page(
     page.links.extend(reports::link(visit, &page, &app));
     page = page.danger("Delete", Url::DeleteApp(app.id));
 
-    // The tab Setup. If a preset (an entry of the app catalog) has settings for this app, the
-    // generic ones are collapsed.
-    let (settings, endpoints) = settings(visit, &app, None)?;
-    let presets = presets::settings(visit, &app, None)?;
-    let settings = if presets.is_empty() {
-        settings
-    } else {
-        settings.folded()
-    };
-    // `tried::section` offers URLs that the app has sent, for an admin to accept.
-    let mut setup: Vec<_> = tried::section(&app).into_iter().chain(presets).collect();
-    setup.push(settings);
-    setup.extend(endpoints.map(PageSection::folded));
-    page.add_tab("setup", "Setup", setup);
-
-    let parsed = App::parse(&app);
-    // The tab Access: the APIs that an M2M application calls, or else who has access.
-    let mut assignments = Vec::new();
-    if parsed.kinds() == [Kind::Machine] {
-        assignments.push(apis(&reader, &app)?);
-    } else {
-        let picker = GroupPicker::read(visit, &reader).await?;
-        let (groups, allow_all) = access::groups(&reader, &app, &picker).await?;
-        let (scopes, roles) = grants::sections(visit, &reader, &app, &picker).await?;
-        assignments.push(groups);
-        assignments.extend(scopes.into_iter().chain(roles).chain(allow_all));
-    }
+    page.add_tab("setup", "Setup", setup_tab(visit, &app)?);
+    let assignments = access_tab(visit, &reader, &app).await?;
     page.add_tab("access", "Access", assignments);
-    // The remaining tabs. Only a confidential OAuth client has client secrets.
+    let parsed = App::parse(&app);
+    // Only a confidential OAuth client has client secrets.
     let is_oauth = parsed.protocol == Protocol::Oauth;
     if !parsed.is_public && is_oauth {
         let secrets = secrets(visit, selector, &app).await?;
@@ -342,6 +324,38 @@ pub(super) async fn page(
     };
     page.open_tab(&path(&app.id).to_string(), tab);
     Ok(page)
+}
+
+/// Creates the sections with the settings to copy into the application.
+fn setup_tab(visit: &Visit, app: &DirectoryObject) -> Result<Vec<PageSection>, ServiceError> {
+    let (mut generic, endpoints) = settings(visit, app, None)?;
+    // A preset, an entry of the app catalog, may have more specific settings for this app.
+    let presets = presets::settings(visit, app, None)?;
+    if !presets.is_empty() {
+        generic = generic.folded();
+    }
+    // `tried::section` offers URLs that the app has sent, for an admin to accept.
+    let mut sections: Vec<_> = tried::section(app).into_iter().chain(presets).collect();
+    sections.push(generic);
+    sections.extend(endpoints.map(PageSection::folded));
+    Ok(sections)
+}
+
+/// Creates the sections that say who has access or, for an M2M application, which APIs it calls.
+async fn access_tab(
+    visit: &Visit,
+    reader: &Reader,
+    app: &DirectoryObject,
+) -> Result<Vec<PageSection>, ServiceError> {
+    if App::parse(app).kinds() == [Kind::Machine] {
+        return Ok(vec![apis(reader, app)?]);
+    }
+    let picker = GroupPicker::read(visit, reader).await?;
+    let (groups, allow_all) = access::groups(reader, app, &picker).await?;
+    let (scopes, roles) = grants::sections(visit, reader, app, &picker).await?;
+    let mut sections = vec![groups];
+    sections.extend(scopes.into_iter().chain(roles).chain(allow_all));
+    Ok(sections)
 }
 
 /// Creates the page section with the APIs that an M2M application calls.
@@ -370,6 +384,7 @@ async fn secrets(
     let lead = "To rotate a client secret without downtime, create a new one, configure the \
                 application with it, and then revoke the old one.";
     let mut table = tokens::table(visit, selector, TokenPurpose::ClientSecret, &to).await?;
+    // An app without a client key needs a secret for its logins. The others get a neutral text.
     if !is_app(app) || App::parse(app).has_key {
         table.empty = "No client secrets.";
     }

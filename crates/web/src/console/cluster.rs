@@ -73,19 +73,9 @@ fn success_message(keyword: &str) -> &'static str {
 /// Sentence that names the Raft leader, or says why there is none.
 fn leader_summary(overview: &ClusterStatusReport) -> String {
     let term = overview.cluster.term;
-    let unreachable = overview
-        .members
-        .iter()
-        .filter(|member| member.member.voter && member.status_report.is_err());
-    let voters = overview
-        .members
-        .iter()
-        .filter(|member| member.member.voter)
-        .count();
     match overview.cluster.leader_member() {
         Some(leader) => format!("{} is the leader in term {term}.", leader.server.name),
-        // A majority of the voters responds, so they can elect a leader.
-        None if 2 * unreachable.count() < voters => {
+        None if spare_voters(overview).is_some() => {
             format!("There is no leader in term {term}: an election is in progress. Changes are on hold until it \
                 finishes.")
         }
@@ -97,23 +87,26 @@ fn leader_summary(overview: &ClusterStatusReport) -> String {
     }
 }
 
+/// Number of responding voters beyond a majority. `None` if no majority responds, so that no leader
+/// can be elected.
+fn spare_voters(overview: &ClusterStatusReport) -> Option<usize> {
+    let voters = overview.members.iter().filter(|member| member.member.voter);
+    let majority = voters.clone().count() / 2 + 1;
+    let responding = voters.filter(|member| member.status_report.is_ok());
+    responding.count().checked_sub(majority)
+}
+
 /// Says how many more servers may fail before the majority is lost.
 fn health(overview: &ClusterStatusReport) -> String {
-    let voters = overview.members.iter().filter(|member| member.member.voter);
-    let running = voters
-        .clone()
-        .filter(|member| member.status_report.is_ok())
-        .count();
-    let majority = voters.count() / 2 + 1;
+    let (Some(_), Some(spare)) = (&overview.cluster.leader, spare_voters(overview)) else {
+        return "Unavailable: changes are on hold until there is a leader".to_owned();
+    };
     let all_respond = overview
         .members
         .iter()
         .all(|server| server.status_report.is_ok());
     let state = if all_respond { "Healthy" } else { "Degraded" };
-    if overview.cluster.leader.is_none() || running < majority {
-        return "Unavailable: changes are on hold until there is a leader".to_owned();
-    }
-    match running - majority {
+    match spare {
         0 if all_respond => "Running, without redundancy".to_owned(),
         0 => "Degraded: cannot lose another server".to_owned(),
         1 => format!("{state}: survives the loss of 1 server"),
@@ -123,6 +116,7 @@ fn health(overview: &ClusterStatusReport) -> String {
 
 /// Creates the dashboard's section, with the health of the cluster and the role of each server.
 pub(super) fn summary(overview: &ClusterStatusReport) -> PageSection {
+    // The cards of the page *Cluster*, without their details and with the warnings as the lead.
     let mut section = servers(overview).lead(warnings(overview).unwrap_or_default());
     for card in &mut section.cards {
         card.lines.clear();
@@ -188,9 +182,8 @@ fn role(
     match status.role() {
         // A `leader_id` of 0 means that the server knows no leader.
         ServerRole::Leader if status.leader_id == 0 => "Leader without a majority",
-        // A server that has lost its connection to the other servers may still consider itself the
-        // Raft leader.
         ServerRole::Leader if overview.cluster.leader == Some(member.member.id) => "Leader",
+        // A server that has lost its connection to the others may still consider itself the leader.
         ServerRole::Leader => "Former leader (not yet aware)",
         ServerRole::Candidate => "Candidate",
         ServerRole::Follower | ServerRole::Unspecified if member.member.voter => "Follower (voter)",
@@ -234,24 +227,23 @@ pub(super) fn format_size(bytes: u64) -> String {
 /// Advice for admins about versions, feature levels, clocks, time-outs and disks of the servers.
 /// `None` if nothing needs attention.
 fn warnings(overview: &ClusterStatusReport) -> Option<String> {
+    // `reports` and `statuses` cover only the servers that have responded.
     let reports = || {
         overview
             .members
             .iter()
             .filter_map(|member| Some((member, member.status_report.as_ref().ok()?)))
     };
-    let versions: BTreeSet<_> = reports()
-        .map(|(_, report)| report.status.version.as_str())
-        .collect();
+    let statuses = || reports().map(|(_, report)| &report.status);
+    let versions: BTreeSet<_> = statuses().map(|status| status.version.as_str()).collect();
     let mut lines = Vec::new();
     if versions.len() > 1 {
         lines.push("The servers have different versions.".to_owned());
     }
-    let levels = reports().map(|(_, report)| (report.status.level, report.status.supported_level));
     // The feature level can rise once every server responds and supports a higher one. If no server
     // has responded, there is nothing to advise.
-    let level = levels.clone().map(|(level, _)| level).max()?;
-    let supported_by_all = levels.map(|(_, supported)| supported).min()?;
+    let level = statuses().map(|status| status.level).max()?;
+    let supported_by_all = statuses().map(|status| status.supported_level).min()?;
     if supported_by_all > level && reports().count() == overview.members.len() {
         lines.push(format!(
             "The feature level will rise to {supported_by_all} automatically. To see when, run: quorid cluster \
@@ -268,8 +260,7 @@ fn warnings(overview: &ClusterStatusReport) -> Option<String> {
     }
     // A server advises another `timing` setting if its round trips are too slow. Report the
     // slowest.
-    let with_advice = reports().map(|(_, report)| &report.status);
-    let with_advice = with_advice.filter(|status| !status.advised_timing.is_empty());
+    let with_advice = statuses().filter(|status| !status.advised_timing.is_empty());
     if let Some(status) = with_advice.max_by_key(|status| status.round_trip_ms) {
         lines.push(format!(
             "A round trip between the servers takes up to {} ms, too long for their timeouts. Set timing = \"{}\" on \
@@ -278,7 +269,7 @@ fn warnings(overview: &ClusterStatusReport) -> Option<String> {
             status.advised_timing,
         ));
     }
-    if reports().any(|(_, report)| report.status.creates_refused) {
+    if statuses().any(|status| status.creates_refused) {
         let line = "New users, groups and members are rejected until a majority of the servers has \
                     enough free disk space.";
         lines.push(line.to_owned());
@@ -324,7 +315,7 @@ fn status_facts(
 ) -> PageSection {
     let yes_or_no = |flag| if flag { "yes" } else { "no" };
     let hours = status.uptime_seconds / 3600;
-    let up = match hours {
+    let uptime = match hours {
         0 => format!("{} minutes", status.uptime_seconds / 60),
         hours if hours < 72 => format!("{hours} hours"),
         hours => format!("{} days", hours / 24),
@@ -351,23 +342,24 @@ fn status_facts(
             time(Time(status.authority_expires_ms)),
         );
     let section = match status.public_certificate_expires_ms {
+        // The server has no publicly trusted certificate.
         0 => section,
         public => section.fact("Public certificate expires", time(Time(public))),
     };
     section
         .fact("Version", &status.version)
         .fact("Highest supported feature level", status.supported_level)
-        .fact("Uptime", up)
+        .fact("Uptime", uptime)
 }
 
 /// Web console page with the changes of the Raft leader that this server has observed.
 pub(super) fn elections(visit: &Visit) -> Reply {
     let periods = visit.web.metrics.leadership_periods();
-    // The periods are newest first, so the one before each is the next in the list.
-    let before = periods.iter().skip(1).map(Some).chain([None]);
-    let rows = periods.iter().zip(before).map(|(period, before)| {
+    let rows = periods.iter().enumerate().map(|(index, period)| {
+        // The periods are newest first, so the previous one is the next in the list.
+        let previous = periods.get(index + 1);
         // If the previous period had no leader, also say how long that lasted.
-        let leaderless = before.filter(|previous| previous.leader.is_none());
+        let leaderless = previous.filter(|previous| previous.leader.is_none());
         let mut events = vec![match &period.leader {
             Some(leader) => format!("{leader} is the leader"),
             None => "no leader: changes on hold".to_owned(),

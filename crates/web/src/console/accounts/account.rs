@@ -81,8 +81,16 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
             page = page.danger(language.text("desk-delete"), Url::DeleteAccount(account.id));
         }
     }
-    // The tabs. Some of their sections also add buttons or warnings to the header.
-    let activity = activity::read(&mut page, visit, subject).await?;
+    add_tabs(&mut page, visit, subject).await?;
+    Ok(page)
+}
+
+/// Adds the tabs and opens one. Some of their sections also add buttons or warnings to the header.
+async fn add_tabs(page: &mut Page, visit: &Visit, subject: &Subject) -> Result<(), ServiceError> {
+    let language = visit.language;
+    let reader = &subject.reader;
+    let account = &subject.object;
+    let activity = activity::read(page, visit, subject).await?;
     let details = subject::facts(visit, reader, account)?;
     let profile = match activity.methods {
         Some(methods) => vec![details.half(), methods.half()],
@@ -91,8 +99,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     page.add_tab("profile", language.text("desk-profile"), profile);
     let groups = memberships::groups(visit, reader, account)?;
     page.add_tab("groups", language.text("frame-groups"), [groups]);
-    let offboarding_tasks =
-        provisioning::receipt::account_section(&mut page, visit, account).await?;
+    let offboarding_tasks = provisioning::receipt::account_section(page, visit, account).await?;
     let has_tasks = offboarding_tasks.is_some();
     let access_diagram = access::section(visit, account).await?;
     let apps = offboarding_tasks
@@ -105,7 +112,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         language.text("desk-security"),
         activity.security,
     );
-    if allowed.history {
+    if subject.allowed.history {
         let history = Url::AccountHistory(account.id);
         page.tabs
             .push(PageLink::new(language.text("desk-activity"), history));
@@ -116,9 +123,10 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         _ => visit.tab(),
     };
     page.open_tab(&Url::Account(account.id).to_string(), tab);
-    Ok(page)
+    Ok(())
 }
 
+/// Adds the links to the pages about the account that the visitor may open.
 fn with_links(
     mut page: Page,
     visit: &Visit,
@@ -135,6 +143,7 @@ fn with_links(
             Url::SetPassword(account.id),
         );
     }
+    // For a user of an LDAP source, the same page offers a link that confirms their MFA methods.
     if allowed.confirmation_link {
         page = page.link(
             language.text("desk-confirm-title"),
@@ -165,7 +174,8 @@ fn with_links(
 }
 
 /// Creates the buttons that unlock an account, enable it, or keep it disabled. Each sends one field
-/// of the form behind *Edit*, where the field of an attribute is named `a-ATTRIBUTE`.
+/// of the form behind *Edit*, where the field of an attribute is named `a-ATTRIBUTE`. An empty
+/// value clears the attribute.
 fn state_buttons(
     language: Language,
     reader: &Reader,
@@ -188,12 +198,13 @@ fn state_buttons(
     if may_change("disabled") && account.is_set(DISABLED) {
         buttons.push(button(language.text("desk-enable"), "a-disabled", ""));
     }
-    // A hold is one reason why a user is disabled. If a SCIM client or a synced source keeps all
-    // holds up to date, the user is enabled as soon as these lift them. So offer to add a manual
-    // one.
+    // A hold is one reason why a user is disabled. If all holds belong to SCIM clients or synced
+    // sources, these can enable the user at any time by lifting them. A manual hold prevents that.
     let holds = account.holds();
-    let has_field = may_change("holds") && reader.schema().name(HOLDS).name == "holds";
-    if has_field && !holds.is_empty() && holds.iter().all(Hold::is_reapplied) {
+    let has_only_synced_holds = !holds.is_empty() && holds.iter().all(Hold::is_reapplied);
+    // The field is `a-holds` only if the built-in attribute has not been renamed at this site.
+    let may_send_holds = may_change("holds") && reader.schema().name(HOLDS).name == "holds";
+    if may_send_holds && has_only_synced_holds {
         let lines = holds.iter().chain([&Hold::Manual]).map(Hold::to_string);
         let lines = lines.collect::<Vec<_>>().join("\n");
         let name = language.text("desk-keep-disabled");
@@ -259,6 +270,7 @@ pub(crate) async fn disable_page(
     if !allowed.attributes.contains(&DISABLED) {
         return Ok(page.forbidden("problem-forbidden"));
     }
+    // A drafting client only collects the change, from which the report computes its effects.
     let client = visit.client();
     let draft = Draft::default();
     let drafted = reports::draft_disabling(&client.drafting(&draft), &object, true).await;
@@ -290,6 +302,7 @@ pub(crate) async fn reset_page(
     })
 }
 
+/// Creates an empty page for an action on an account. `action` is the message id of its title.
 fn action_page(language: Language, action: &'static str, account: &DirectoryObject) -> Page {
     let back = subject::path(ObjectKind::User, account.id);
     Page::new(format!("{}: {}", language.text(action), account.name()))

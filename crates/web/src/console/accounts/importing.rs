@@ -1,6 +1,9 @@
 //! Import of accounts from a file that was uploaded to the web console. The server keeps the file,
 //! shows a dry run as a preview, and creates the accounts after a confirmation. Repeating an
 //! import, at any server, creates no duplicates.
+//!
+//! [`upload`] receives the file, [`preview`] checks it and stores it as an [`ImportJob`], and
+//! [`route`] handles the buttons that move the job through each [`ImportPhase`].
 
 mod file;
 mod mapping;
@@ -122,10 +125,9 @@ struct ImportProgress {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum ImportPhase {
-    /// The visitor maps columns to fields. The string says why the last mapping was rejected, or is
-    /// empty.
-    Mapping(String),
-    /// The import only shows a preview, and nothing was changed yet.
+    /// The visitor maps columns to fields. The field says why the last mapping was rejected.
+    Mapping(Option<String>),
+    /// The dry run has succeeded and is shown as a preview. Nothing was changed yet.
     Planned,
     Running,
     Done,
@@ -197,16 +199,18 @@ impl ImportProgress {
         self.upload.as_ref()
     }
 
-    /// The CSV file with the column mapping (for `Action::Map`) or else the encoding that the form
-    /// chooses.
-    fn with_choices(&self, action: Action, form: &FormValues) -> Option<UploadedImportFile> {
+    /// A copy of the CSV file with the column mapping that the form chooses.
+    fn csv_with_mapping(&self, form: &FormValues) -> Option<UploadedImportFile> {
         let mut upload = self.csv()?.clone();
-        if action == Action::Map {
-            (upload.maps, upload.ignored) = mapping::options(&self.columns, form);
-            upload.ignores_others = false;
-        } else {
-            upload.encoding = form.get(ENCODING).parse().ok();
-        }
+        (upload.maps, upload.ignored) = mapping::options(&self.columns, form);
+        upload.ignores_others = false;
+        Some(upload)
+    }
+
+    /// A copy of the CSV file with the encoding that the form chooses.
+    fn csv_with_encoding(&self, form: &FormValues) -> Option<UploadedImportFile> {
+        let mut upload = self.csv()?.clone();
+        upload.encoding = form.get(ENCODING).parse().ok();
         Some(upload)
     }
 
@@ -224,8 +228,9 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     let Some(UploadedFile { name, content }) = file else {
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, "Choose a file.");
     };
-    let [Some(maps), Some(ignored)] = ["map", "ignore"].map(|name| options(visit.form.get(name)))
-    else {
+    let maps = option_lines(visit.form.get("map"));
+    let ignored = option_lines(visit.form.get("ignore"));
+    let (Some(maps), Some(ignored)) = (maps, ignored) else {
         let why =
             format!("Enter at most {OPTIONS_MAX} columns. For more columns, run quorid import.");
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
@@ -265,7 +270,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         // Without `columns`, no mapping can fix the error. With them, show the mapping form.
         Err(why) if columns.is_empty() => return reject(StatusCode::UNPROCESSABLE_ENTITY, &why),
         Err(why) => ImportProgress {
-            phase: ImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
+            phase: ImportPhase::Mapping(mapping::missing_choice(&columns).or(Some(why))),
             ..ImportProgress::new()
         },
     };
@@ -276,27 +281,24 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         file_name: name,
         state: Mutex::new(state),
     };
-    if !visit
-        .web
-        .imports
-        .try_insert(visit.visitor.account.id, import)
-    {
+    let visitor = visit.visitor.account.id;
+    if !visit.web.imports.try_insert(visitor, import) {
         let why = "Nothing was changed: your last import is still running, or this server is busy with other users' \
             imports. Try again later.";
         return reject(StatusCode::SERVICE_UNAVAILABLE, why);
     }
-    Ok(if is_planned {
-        Reply::To(Url::Import.into())
-    } else {
-        Reply::Page(Page {
-            status: StatusCode::UNPROCESSABLE_ENTITY,
-            ..page(visit)
-        })
-    })
+    if is_planned {
+        return Ok(Reply::To(Url::Import.into()));
+    }
+    // The page shows the mapping form, with the reason why the file could not be read.
+    Ok(Reply::Page(Page {
+        status: StatusCode::UNPROCESSABLE_ENTITY,
+        ..page(visit)
+    }))
 }
 
 /// Returns the lines of a form field, without empty lines. `None` if there are too many lines.
-fn options(text: &str) -> Option<Vec<String>> {
+fn option_lines(text: &str) -> Option<Vec<String>> {
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let lines: Vec<_> = lines.take(OPTIONS_MAX + 1).map(str::to_owned).collect();
     (lines.len() <= OPTIONS_MAX).then_some(lines)
@@ -315,7 +317,11 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     match action {
         Action::Start => import.begin(visit),
         Action::Map | Action::Encoding => {
-            let upload = import.state.lock().with_choices(action, &visit.form);
+            let upload = if action == Action::Map {
+                import.state.lock().csv_with_mapping(&visit.form)
+            } else {
+                import.state.lock().csv_with_encoding(&visit.form)
+            };
             if let Some(upload) = upload {
                 return preview(visit, upload).await;
             }
@@ -327,7 +333,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         Action::Columns => {
             let mut state = import.state.lock();
             if state.csv().is_some() {
-                state.enter(ImportPhase::Mapping(String::new()));
+                state.enter(ImportPhase::Mapping(None));
             }
         }
         Action::Discard => {
@@ -347,12 +353,15 @@ mod tests {
 
     #[test]
     fn column_options_are_limited_to_a_hundred_lines() {
-        assert_eq!(options(" a \r\n\n b"), Some(vec!["a".into(), "b".into()]));
         assert_eq!(
-            options(&"a\n".repeat(100)).map(|options| options.len()),
+            option_lines(" a \r\n\n b"),
+            Some(vec!["a".into(), "b".into()])
+        );
+        assert_eq!(
+            option_lines(&"a\n".repeat(100)).map(|options| options.len()),
             Some(100)
         );
-        assert_eq!(options(&"a\n".repeat(101)), None);
+        assert_eq!(option_lines(&"a\n".repeat(101)), None);
     }
 
     #[tokio::test(start_paused = true)]

@@ -38,13 +38,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         .inactive_accounts(&visit.caller, preview_ms)
         .await?
         .value;
-    let rule = match report.after_ms {
-        0 => "inactive users are not disabled".to_owned(),
-        ms => format!(
-            "users who have not logged in for {} are warned by email, and disabled 14 days later",
-            format_duration(ms)
-        ),
-    };
+    let rule = describe_rule(report.after_ms);
     let lead = if preview_ms.is_some() {
         format!("Nothing has been changed yet. With this setting, {rule}.")
     } else {
@@ -58,12 +52,23 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         )
         .quiet();
     let mut list = list(visit, &report);
-    // An admin can save the previewed setting. The form is also shown if the report *is held*:
-    // there are more inactive users than the limit allows, so none is warned or disabled.
+    // An admin can save the previewed setting. `is_held` means that the inactive users exceed the
+    // limit, which stops all warnings and disabling; the same form then raises the limit.
     if visit.has(Role::Operator) && (preview_ms.is_some() || report.is_held()) {
         list = list.form(save_form(&report));
     }
     Ok(page.lead(lead).form(preview_form).section(list).into())
+}
+
+/// Describes what happens to users after `after_ms` without a login. 0 turns the rule off.
+fn describe_rule(after_ms: u64) -> String {
+    match after_ms {
+        0 => "inactive users are not disabled".to_owned(),
+        ms => format!(
+            "users who have not logged in for {} are warned by email, and disabled 14 days later",
+            format_duration(ms)
+        ),
+    }
 }
 
 fn list(visit: &Visit, report: &InactivityReport) -> PageSection {
@@ -111,6 +116,7 @@ fn save_form(report: &InactivityReport) -> PageForm {
     form
 }
 
+/// Saves the settings of [`save_form`]: the time without a login, in ms, and the limit.
 async fn save(visit: &Visit) -> quorid_plans::Result {
     let mut changes = Vec::new();
     for setting in [

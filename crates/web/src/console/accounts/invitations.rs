@@ -46,8 +46,8 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    /// The word for the result, which is also the parameter of the page that reports it.
-    fn done(self) -> &'static str {
+    /// The query parameter that tells the page *Invitations* how many accounts were changed.
+    fn count_parameter(self) -> &'static str {
         match self {
             Self::Invite | Self::InviteAgain => "invited",
             Self::Cancel => "cancelled",
@@ -125,24 +125,16 @@ pub(crate) async fn after_creation(
     if visit.form.find(FIELD).is_none() || visit.web.email().is_none() {
         return Ok(());
     }
-    let (status, why) = match apply(
-        visit,
-        &visit.caller,
-        Action::Invite,
-        &subject::account_selectors([id]),
-    )
-    .await
-    {
+    let accounts = subject::account_selectors([id]);
+    let (status, why) = match apply(visit, &visit.caller, Action::Invite, &accounts).await {
         Err(error) => (problem::status(&error), problem::text(&error)),
         Ok(tally) if tally.skipped.contains_key(&InvitationObstacle::NoAddress) => {
             (StatusCode::OK, "The user has no email address.".to_owned())
         }
         Ok(_) => return Ok(()),
     };
-    Err((
-        status,
-        format!("The user was created, but not invited. {why}"),
-    ))
+    let text = format!("The user was created, but not invited. {why}");
+    Err((status, text))
 }
 
 /// Creates the section for the result of an import. `form` invites the new accounts.
@@ -157,15 +149,14 @@ pub(crate) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
 }
 
 /// Invites one account, or cancels its invitation. The browser returns to the page of the form.
+/// The inner `Err` is the status and the message with which the account's page is shown again.
 pub(crate) async fn change(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<FormOutcome, ServiceError> {
-    let action = visit
-        .form
-        .get(ACTION)
-        .parse()
-        .unwrap_or(Action::InviteAgain);
+    // The button on the account's page names no action, and both invites and resends.
+    let action = visit.form.get(ACTION).parse();
+    let action = action.unwrap_or(Action::InviteAgain);
     if let Some(reply) = no_smtp_error(visit, action) {
         return Ok(Ok(reply));
     }
@@ -173,7 +164,7 @@ pub(crate) async fn change(
     // Only the buttons on the page *Invitations* send `state`, the filter of the list to return to.
     // Other forms are on the account's page.
     if let Some(state) = visit.form.find("state") {
-        return Ok(Ok(page::result(action, &tally, state)));
+        return Ok(Ok(page::redirect_to_result(action, &tally, Some(state))));
     }
     let Some(obstacle) = tally.skipped.keys().next() else {
         return Ok(Ok(Reply::To(subject::path_of(selector).into())));
@@ -189,10 +180,8 @@ pub(crate) async fn change(
         | InvitationObstacle::NotInvited => StatusCode::UNPROCESSABLE_ENTITY,
     };
     let why = obstacle_text(visit.language, *obstacle);
-    Ok(Err((
-        status,
-        visit.language.format("desk-unchanged", &[("why", why)]),
-    )))
+    let text = visit.language.format("desk-unchanged", &[("why", why)]);
+    Ok(Err((status, text)))
 }
 
 /// Shows the page *Invitations*. With the query parameter `do`, asks to confirm an action on all
@@ -248,7 +237,7 @@ pub(crate) async fn execute(
         return Ok(reply);
     }
     let tally = apply(visit, &visit.caller, action, accounts).await?;
-    Ok(page::result(action, &tally, ""))
+    Ok(page::redirect_to_result(action, &tally, None))
 }
 
 /// Returns the error page if an action would send email, and the server cannot. Visitors without
@@ -274,6 +263,7 @@ fn obstacle_text(language: Language, obstacle: InvitationObstacle) -> &'static s
     })
 }
 
+/// Says that no SMTP server is set up. In English, this is the message that other interfaces give.
 fn no_email_text(language: Language) -> String {
     if language != Language::ENGLISH {
         return language.text("desk-no-mail-server").to_owned();

@@ -178,6 +178,7 @@ impl From<quorid_plans::Error> for CreateError {
 
 /// Shows the catalog, or the empty form for what was chosen there.
 pub(crate) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
+    // The catalog leads to the form for an API or an M2M application, a preset, or a protocol.
     let is_chosen = kind != Kind::App
         || preset_names(visit, kind).is_some()
         || visit.query.find("protocol").is_some();
@@ -218,16 +219,13 @@ async fn form_page(
         HtmlFormField::new(ACCESS, "Who has access", visit.form.get(ACCESS))
             .with_choices([(SOME_USERS, some_users), (ALL_USERS, "All users")])
     }));
-    let GroupsField {
-        name: field,
-        label,
-        help,
-    } = form.groups;
+    let groups = &form.groups;
     form_fields.push(HtmlFormField {
-        help: Some(help.to_owned()),
+        help: Some(groups.help.to_owned()),
         suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
+        // Errors are keyed by attribute, and `set_access` uses `OPENS_APP` for this field.
         error: errors.get(&OPENS_APP).cloned(),
-        ..HtmlFormField::lines(field, label, visit.form.get(field))
+        ..HtmlFormField::lines(groups.name, groups.label, visit.form.get(groups.name))
     });
     let flows = flows_field(visit, &reader, form, errors);
     // `HAS_FLOWS` makes `spec` use the default flows if none is selected. So it is also sent by a
@@ -238,15 +236,14 @@ async fn form_page(
     }
     form_fields.extend(confirmation::field(visit));
     let chosen = preset_names(visit, kind);
-    // Hidden fields carry the choice from the catalog: a preset, or else the protocol SAML.
+    // A hidden field carries the choice from the catalog: a preset, or else the protocol SAML.
+    let catalog_choice = match chosen {
+        Some((name, _)) => Some(("preset", name.to_owned())),
+        None => takes_metadata.then(|| ("protocol", "saml".to_owned())),
+    };
     let page_form = PageForm {
         id: Some("new-app"),
-        hidden: chosen
-            .map(|(name, _)| ("preset", name.to_owned()))
-            .or(takes_metadata.then(|| ("protocol", "saml".to_owned())))
-            .into_iter()
-            .chain(has_flows)
-            .collect(),
+        hidden: catalog_choice.into_iter().chain(has_flows).collect(),
         fields: form_fields,
         dry_run: Some("Show changes"),
         ..PageForm::new(form.url, form.submit)
@@ -401,6 +398,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
         plan::show(visit, &plan, &mut page).await;
         return Ok(Reply::Page(page));
     }
+    // `prepare` creates the account and changes the groups; `finish` makes the app usable.
     let prepared = plan.prepare(&client).await?;
     let app = plan.finish(prepared, &client).await?;
     let id = app
@@ -468,8 +466,8 @@ fn spec(
     }
     let default_flows = || form.flows.iter().map(Flow::to_string).collect();
     let mut spec = AppSpec {
-        // Keep the name as typed: if it has capitals, that spelling becomes an additional client
-        // id.
+        // Read the name as typed, not from `edits`: if it has capitals, that spelling becomes an
+        // additional client id. The form field of an attribute is named `a-ATTRIBUTE`.
         name: visit.form.get("a-login_name").trim().to_owned(),
         preset: Some(preset.map_or("", |(name, _)| name).to_owned()),
         tenant: saml_preset_for(visit, kind).map(|_| visit.form.get(TENANT).trim().to_owned()),
@@ -488,28 +486,35 @@ fn spec(
         metadata: takes_metadata.then(|| pasted.add(visit.form.get("metadata"))),
         ..AppSpec::default()
     };
+    set_access(&mut spec, visit, kind)?;
+    Ok(spec)
+}
+
+/// Sets who has access. For an app or an API, the form must either choose all users or name groups
+/// or scopes, but not both.
+fn set_access(spec: &mut AppSpec, visit: &Visit, kind: Kind) -> Result<(), CreateError> {
+    let reject = |text: &str| Err(CreateError::Fields([(OPENS_APP, text.to_owned())].into()));
     let lines = group_lines(visit, kind);
     let is_for_all = visit.form.get(ACCESS) == ALL_USERS;
-    // The choice in `ACCESS` must agree with the groups field: all users, or at least one line.
-    let conflict = match (kind, is_for_all, lines.is_empty()) {
-        (Kind::App, false, true) => Some("Enter at least one group, or choose All users."),
-        (Kind::App, true, false) => Some("Remove the groups, or choose Selected groups."),
-        (Kind::Api, false, true) => Some("Enter at least one scope, or choose All users."),
-        (Kind::Api, true, false) => Some("Remove the scopes, or choose Groups with a scope."),
-        _ => None,
-    };
     spec.everybody = is_for_all.then_some(true);
-    if let Some(text) = conflict {
-        return Err(CreateError::Fields([(OPENS_APP, text.to_owned())].into()));
-    }
     match kind {
-        _ if lines.is_empty() => {}
-        Kind::App => spec.groups = Some(lines.into_iter().map(str::to_owned).collect()),
-        Kind::Api => spec.scopes = Some(lines.into_iter().map(scope).collect()),
         // `write` adds an M2M application to its groups after creating it.
         Kind::Machine => {}
+        Kind::App | Kind::Api if is_for_all && lines.is_empty() => {}
+        Kind::App if is_for_all => return reject("Remove the groups, or choose Selected groups."),
+        Kind::Api if is_for_all => {
+            return reject("Remove the scopes, or choose Groups with a scope.");
+        }
+        Kind::App if lines.is_empty() => {
+            return reject("Enter at least one group, or choose All users.");
+        }
+        Kind::Api if lines.is_empty() => {
+            return reject("Enter at least one scope, or choose All users.");
+        }
+        Kind::App => spec.groups = Some(lines.into_iter().map(str::to_owned).collect()),
+        Kind::Api => spec.scopes = Some(lines.into_iter().map(scope).collect()),
     }
-    Ok(spec)
+    Ok(())
 }
 
 /// The lines of the field that names groups.

@@ -26,9 +26,9 @@ use crate::{
 };
 
 /// Number of rows on a page.
-const PAGE: usize = 50;
+const PAGE_ROWS: usize = 50;
 /// Number of rows that are read and sorted together. The server lists accounts by id, not by name.
-const BATCH: u32 = 500;
+const BATCH_ROWS: u32 = 500;
 /// Parameter with the position of a page. A URL without it and without filters shows the summary.
 const OFFSET: &str = "offset";
 /// Maximum number of rows in a CSV download, which the server holds in memory. Larger reports need
@@ -49,6 +49,7 @@ const SHOW_CHOICES: [(&str, &str); 7] = [
     ("365", "unused for a year"),
 ];
 
+/// Shows a summary, a page of the report, or with the parameter `csv` the whole report as a file.
 pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
     let page = Page::new("Access report")
         .lead("Who has access to what, and why. Enter a period to see who gained or lost access.")
@@ -65,30 +66,30 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
             .section(summary::section(visit).await?)
             .into());
     }
-    // A page size of 0 asks for as many rows as fit one API response.
-    let page_size = if is_download { 0 } else { BATCH };
+    let (page_size, rows_max) = if is_download {
+        // A page size of 0 asks for as many rows as fit one API response.
+        (0, DOWNLOADED_MAX)
+    } else {
+        (BATCH_ROWS, BATCH_ROWS as usize)
+    };
     let query = match parse_query(visit, page_size) {
         Ok(query) => query,
         Err(why) => return Ok(page.invalid_input(why).into()),
     };
-    let rows_max = if is_download {
-        DOWNLOADED_MAX
-    } else {
-        BATCH as usize
+    let table = match Table::read(&visit.client(), query, rows_max).await {
+        Ok(table) => table,
+        Err(error) => return Ok(page.plan_error(&error)?.into()),
     };
-    let table = Table::read(&visit.client(), query, rows_max).await;
-    Ok(match table {
-        Ok(table) if !is_download => page
-            .button("Download CSV", download_url)
-            .section(section(visit, &table))
-            .into(),
-        Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
-        Ok(_) => {
-            let why = "The report is too large to download. Choose an app, or use the command quorid access.";
-            page.invalid_input(why).into()
-        }
-        Err(error) => page.plan_error(&error)?.into(),
-    })
+    if !is_download {
+        let page = page.button("Download CSV", download_url);
+        return Ok(page.section(section(visit, &table)).into());
+    }
+    if !table.is_complete {
+        let why =
+            "The report is too large to download. Choose an app, or use the command quorid access.";
+        return Ok(page.invalid_input(why).into());
+    }
+    Ok(Reply::csv("access.csv", table.records()))
 }
 
 /// Turns the URL's parameters into an API request: for the changes of access if `since` is given,
@@ -116,52 +117,54 @@ fn parse_query(visit: &Visit, page_size: u32) -> Result<Query, &'static str> {
         resource,
         time: time("at")?,
         page_size,
+        // The links that `section` creates put the page token in `from`.
         page_token: field("from").unwrap_or_default().to_owned(),
         ..AccessQuery::default()
     });
-    match (time("since")?, field("show")) {
-        (since @ Some(_), filter @ (None | Some("privileged" | "renewals"))) => {
-            Ok(Query::Changes(ListAccessChangesRequest {
-                query,
-                since,
-                with_renewals: filter == Some("renewals"),
-                only_privileged: filter == Some("privileged"),
-            }))
+    let show = field("show");
+    let only_privileged = show == Some("privileged");
+    let with_renewals = show == Some("renewals");
+    if let Some(since) = time("since")? {
+        if show.is_some() && !only_privileged && !with_renewals {
+            return Err(
+                "This filter does not apply to a period: choose all access, renewals or privileged accounts.",
+            );
         }
-        (Some(_), Some(_)) => Err(
-            "This filter does not apply to a period: choose all access, renewals or privileged accounts.",
-        ),
-        (None, Some("renewals")) => {
-            Err("Renewals need a period: enter a time under Changes since.")
-        }
-        (None, filter) => {
-            let days = filter.and_then(|days| days.parse::<u16>().ok());
-            let now_ms = visit.service().time().0;
-            let ago = |days| Time(now_ms.saturating_sub(u64::from(days) * DAY_MS));
-            let is_unfiltered = ["account", "app", "group", "at"]
-                .into_iter()
-                .all(|name| field(name).is_none());
-            Ok(Query::Entries(ListAccessRequest {
-                // Admin certificates are privileged too, although they are not accounts.
-                with_certificates: filter == Some("privileged") && is_unfiltered,
-                query,
-                with_refused: filter == Some("refused"),
-                only_privileged: filter == Some("privileged"),
-                unused_since: days.map(ago).map(timestamp),
-            }))
-        }
+        return Ok(Query::Changes(ListAccessChangesRequest {
+            query,
+            since: Some(since),
+            with_renewals,
+            only_privileged,
+        }));
     }
+    if with_renewals {
+        return Err("Renewals need a period: enter a time under Changes since.");
+    }
+    let unused_days = show.and_then(|days| days.parse::<u16>().ok());
+    let now_ms = visit.service().time().0;
+    let ago = |days| Time(now_ms.saturating_sub(u64::from(days) * DAY_MS));
+    let is_unfiltered = ["account", "app", "group", "at"]
+        .into_iter()
+        .all(|name| field(name).is_none());
+    Ok(Query::Entries(ListAccessRequest {
+        // Admin certificates are privileged too, although they are not accounts.
+        with_certificates: only_privileged && is_unfiltered,
+        query,
+        with_refused: show == Some("refused"),
+        only_privileged,
+        unused_since: unused_days.map(ago).map(timestamp),
+    }))
 }
 
 fn form(visit: &Visit) -> PageSection {
     let field = |name, label| HtmlFormField::new(name, label, visit.query.get(name));
-    let name = |name, label, kind| field(name, label).with_suggestions(kind);
+    let picker = |name, label, kind| field(name, label).with_suggestions(kind);
     let time = |name, label| field(name, label).with_input(FormInputType::DateTime);
     PageSection::default().form(
         PageForm::search(Url::Report, "Show")
-            .field(name("account", "Account", SuggestionKind::Accounts))
-            .field(name("app", "App or API", SuggestionKind::Accounts))
-            .field(name("group", "Group", SuggestionKind::Groups))
+            .field(picker("account", "Account", SuggestionKind::Accounts))
+            .field(picker("app", "App or API", SuggestionKind::Accounts))
+            .field(picker("group", "Group", SuggestionKind::Groups))
             .field(field("show", "Include").with_choices(SHOW_CHOICES))
             .field(time("since", "Changes since"))
             .field(time("at", "As of")),
@@ -188,7 +191,7 @@ fn section(visit: &Visit, batch: &Table) -> PageSection {
     let (head, rows) = batch.display_rows();
     let skipped = number("skipped");
     let start = number(OFFSET).min(rows.len());
-    let end = rows.len().min(start + PAGE);
+    let end = rows.len().min(start + PAGE_ROWS);
     let cells = rows[start..end]
         .iter()
         .map(|row| row.iter().copied().map(HtmlTableCell::text).collect());

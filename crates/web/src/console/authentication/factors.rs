@@ -28,7 +28,7 @@ use crate::{
     },
     login::{
         self, browsers,
-        enrolment::{confirmation_advice, path, with_next},
+        enrolment::{confirmation_advice, with_next},
     },
     url::Url,
 };
@@ -58,22 +58,7 @@ fn next(visit: &Visit) -> &str {
 pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {
     let service = visit.service();
     let caller = &visit.caller;
-    let changes_factors = !matches!(route, FactorPage::Overview | FactorPage::ForgetDevice);
-    // An enrollment form was opened while the login was recent enough, and the service allows extra
-    // time to submit it.
-    let submits_enrolment =
-        matches!(route, FactorPage::AddTotp | FactorPage::AddPasskey) && visit.is_form();
-    if changes_factors
-        && !submits_enrolment
-        && !service.factors().may_begin_factor_change(&visit.visitor)
-    {
-        let back = if route == FactorPage::AddTotp {
-            with_next(Url::AddTotp, next(visit))
-        } else if route == FactorPage::AddPasskey {
-            with_next(Url::AddPasskey, next(visit))
-        } else {
-            Url::Factors.done("confirmed")
-        };
+    if let Some(back) = reauthentication_return_path(visit, route) {
         return Ok(Reply::To(login::path(&back, /* again */ true)));
     }
     let token = visit.form.get("id").parse::<TokenId>();
@@ -87,20 +72,7 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
                 .await;
             codes.map(|codes| added_response(visit, &codes, "factors-codes-renewed"))
         }
-        (FactorPage::Remove, Ok(factor)) => {
-            match service.factors().remove_own(caller, factor).await {
-                Ok(()) => Ok(Reply::To(Url::Factors.done("removed"))),
-                Err(ServiceError::Denied(AccessDenied::PasswordNeeded)) => {
-                    let text = visit.language.text("factors-last-passkey");
-                    let page = overview(visit).await?.error(StatusCode::CONFLICT, text);
-                    Ok(Reply::Page(page.link(
-                        visit.language.text("password-first"),
-                        Url::OwnPassword,
-                    )))
-                }
-                Err(error) => return Err(error),
-            }
-        }
+        (FactorPage::Remove, Ok(factor)) => Ok(remove(visit, factor).await?),
         (FactorPage::ForgetDevice, Ok(device)) => {
             service.sessions().revoke(caller, device).await?;
             Ok(Reply::To(Url::Factors.done("forgotten")))
@@ -115,6 +87,40 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
             let page = overview(visit).await?;
             Ok(Reply::Page(login::with_error(page, &error)))
         }
+    }
+}
+
+/// If the visitor's login is too old for `route`, returns the URL path at which they continue after
+/// logging in again.
+fn reauthentication_return_path(visit: &Visit, route: FactorPage) -> Option<String> {
+    let back = match route {
+        FactorPage::Overview | FactorPage::ForgetDevice => return None,
+        // An enrollment form was opened while the login was recent enough, and the service allows
+        // extra time to submit it.
+        FactorPage::AddTotp | FactorPage::AddPasskey if visit.is_form() => return None,
+        FactorPage::AddTotp => with_next(Url::AddTotp, next(visit)),
+        FactorPage::AddPasskey => with_next(Url::AddPasskey, next(visit)),
+        FactorPage::Remove | FactorPage::RenewRecoveryCodes => Url::Factors.done("confirmed"),
+    };
+    let factors = visit.service().factors();
+    let is_recent = factors.may_begin_factor_change(&visit.visitor);
+    if is_recent { None } else { Some(back) }
+}
+
+/// Removes a second factor. A user without a password is asked to set one before removing their
+/// last passkey.
+async fn remove(visit: &Visit, factor: TokenId) -> Result<Reply, ServiceError> {
+    let language = visit.language;
+    let factors = visit.service().factors();
+    match factors.remove_own(&visit.caller, factor).await {
+        Ok(()) => Ok(Reply::To(Url::Factors.done("removed"))),
+        Err(ServiceError::Denied(AccessDenied::PasswordNeeded)) => {
+            let text = language.text("factors-last-passkey");
+            let page = overview(visit).await?.error(StatusCode::CONFLICT, text);
+            let page = page.link(language.text("password-first"), Url::OwnPassword);
+            Ok(Reply::Page(page))
+        }
+        Err(error) => Err(error),
     }
 }
 
@@ -318,7 +324,10 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
             }),
     );
     let page = Page::translated(language, "factors-add-app");
-    let page = page.link(language.text("factors-back"), path(next(visit)));
+    let page = page.link(
+        language.text("factors-back"),
+        with_next(Url::Factors, next(visit)),
+    );
     let mut page = page.section(scan).section(confirm);
     if is_wrong_code {
         page.status = StatusCode::FORBIDDEN;
@@ -332,18 +341,15 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let factors = visit.service().factors();
     let user = &visit.visitor;
     let form = &visit.form;
-    let response = (form.get("challenge"), form.get("passkey"));
     if !form.get("passkey").is_empty() {
         // The browser has already created the passkey, so truncate a long name instead of failing.
         let name = form.get("label").trim();
         let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
         let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();
+        let response = (form.get("challenge"), form.get("passkey"));
         let codes = factors.add_passkey(&visit.caller, user, label, response, &visit.receipt);
-        return Ok(added_response(
-            visit,
-            &codes.await?,
-            "factors-passkey-added",
-        ));
+        let codes = codes.await?;
+        return Ok(added_response(visit, &codes, "factors-passkey-added"));
     }
     let (prompt, issuer) = factors.begin_passkey_enrolment(user)?;
     let section = PageSection::default().form(PageForm {
@@ -359,17 +365,21 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     });
     let page = Page::translated(language, "factors-add-passkey")
         .lead(language.text("factors-add-passkey-lead"))
-        .link(language.text("factors-back"), path(next(visit)))
+        .link(
+            language.text("factors-back"),
+            with_next(Url::Factors, next(visit)),
+        )
         .section(section);
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
+    }
     // The form was sent without a passkey, so the browser could not create one.
-    Ok(Reply::Page(if visit.is_form() {
-        let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
-        let page = page.invalid_input(text);
-        let totp = with_next(Url::AddTotp, next(visit));
-        page.link(language.text("factors-add-app"), totp)
-    } else {
-        page
-    }))
+    let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
+    let page = page.invalid_input(text);
+    let totp = with_next(Url::AddTotp, next(visit));
+    Ok(Reply::Page(
+        page.link(language.text("factors-add-app"), totp),
+    ))
 }
 
 /// Responds after a second factor was added or the recovery codes were renewed. If there are new
@@ -378,7 +388,7 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, message_id: &'static
     if codes.is_empty() {
         return Reply::To(match next(visit) {
             "" => Url::Factors.done("added"),
-            next => path(next),
+            next => with_next(Url::Factors, next),
         });
     }
     let language = visit.language;
@@ -387,7 +397,7 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, message_id: &'static
         .lead(language.text("factors-save-codes-lead"))
         .setting(language.text("factors-codes"), lines.join("\n"));
     section.class = Some("recovery-codes");
-    let next = match next(visit) {
+    let to = match next(visit) {
         "" => Url::Factors.into(),
         next => next.to_owned(),
     };
@@ -400,5 +410,5 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, message_id: &'static
             ..warning
         });
     }
-    Reply::Page(page.section(section.action(language.text("factors-codes-saved"), next)))
+    Reply::Page(page.section(section.action(language.text("factors-codes-saved"), to)))
 }

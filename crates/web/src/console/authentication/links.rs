@@ -173,25 +173,24 @@ pub(crate) async fn follow(
     let headers = &parts.headers;
     let (page_name, code_in_path) = path.split_once('/').unwrap_or((path, ""));
     let code = form.as_ref().map_or(code_in_path, |form| form.get("code"));
-    let holder = match PresentedToken::parse(code) {
-        Some(token_from_link) => {
-            let holder = web
-                .service
-                .passwords()
-                .link_holder(&caller, &token_from_link)
-                .await?;
-            holder.map(|holder| (token_from_link, holder))
-        }
+    let token_from_link = PresentedToken::parse(code);
+    let holder = match &token_from_link {
+        Some(token) => web.service.passwords().link_holder(&caller, token).await?,
         None => None,
     };
-    let Some((token_from_link, holder)) = holder else {
+    let (Some(token_from_link), Some(holder)) = (token_from_link, holder) else {
         let language = web.language(headers);
         // The link is invalid. An earlier submission of the same password form may have used it up,
         // so try to log in with that password.
         return match form.as_ref().filter(|form| !has_passkey(form)) {
             Some(form) => {
-                log_in_after_link(
-                    web, language, caller, headers, form, /* was_set_now */ false,
+                log_in(
+                    web,
+                    language,
+                    caller,
+                    headers,
+                    form,
+                    PasswordSet::MaybeEarlier,
                 )
                 .await
             }
@@ -206,18 +205,8 @@ pub(crate) async fn follow(
         asks_for_names: page_name == WELCOME,
     };
     match &form {
-        None if link.holder.only_confirms => Ok(Reply::Page(link.confirmation_page())),
+        None => link.show(&caller, parts, query.find(PROVIDER)).await,
         Some(_) if link.holder.only_confirms => link.confirm(&caller, headers).await,
-        // Require the same origin. Otherwise another site could link a visitor's provider account
-        // to the owner of an attacker's reset link.
-        None if query.find(PROVIDER).is_some() && is_same_origin(headers, &parts.uri) => Ok(link
-            .go_to_provider(&caller, headers, query.get(PROVIDER))
-            .await),
-        // A provider button on another host has led here, so offer the providers again.
-        None if query.find(PROVIDER).is_some() && !has_credential(&link.holder.account) => {
-            Ok(Reply::Page(link.with_providers(link.empty_page())))
-        }
-        None => link.page(&FormValues::default()).map(Reply::Page),
         Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
         Some(form) => {
             link.set_password(caller, token_from_link, headers, form)
@@ -243,6 +232,32 @@ struct OpenLink<'a> {
 }
 
 impl OpenLink<'_> {
+    /// Responds to a request without a form. `provider` is set if the user has clicked the button
+    /// of an identity provider.
+    async fn show(
+        &self,
+        caller: &Caller,
+        parts: &Parts,
+        provider: Option<&str>,
+    ) -> Result<Reply, ServiceError> {
+        if self.holder.only_confirms {
+            return Ok(Reply::Page(self.confirmation_page()));
+        }
+        if let Some(provider) = provider {
+            // Require the same origin. Otherwise another site could link a visitor's provider
+            // account to the owner of an attacker's reset link.
+            if is_same_origin(&parts.headers, &parts.uri) {
+                return Ok(self.go_to_provider(caller, &parts.headers, provider).await);
+            }
+            // A provider button on another host has led here, so offer the providers again.
+            if !has_credential(&self.holder.account) {
+                return Ok(Reply::Page(self.with_providers(self.empty_page())));
+            }
+        }
+        self.page(&FormValues::default()).map(Reply::Page)
+    }
+
+    /// Creates the page of a link that only confirms MFA methods.
     fn confirmation_page(&self) -> Page {
         let language = self.language;
         let section = PageSection::default()
@@ -314,16 +329,19 @@ impl OpenLink<'_> {
                     .service
                     .factors()
                     .link_receipt(&self.holder, changed.revision);
-                let response = log_in_after_link(
-                    web, language, caller, headers, form, /* was_set_now */ true,
-                )
-                .await?;
+                let response =
+                    log_in(web, language, caller, headers, form, PasswordSet::Now).await?;
                 Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
             }
             // The password link is no longer valid, because an earlier form has already used it.
             Err(error) if problem::is_session_ended(&error) => {
-                log_in_after_link(
-                    web, language, caller, headers, form, /* was_set_now */ false,
+                log_in(
+                    web,
+                    language,
+                    caller,
+                    headers,
+                    form,
+                    PasswordSet::MaybeEarlier,
                 )
                 .await
             }
@@ -336,6 +354,7 @@ impl OpenLink<'_> {
         }
     }
 
+    /// Adds the passkey in the form as the user's first sign-in method, then logs the user in.
     async fn add_passkey(
         &self,
         caller: &Caller,
@@ -346,12 +365,7 @@ impl OpenLink<'_> {
             Ok(edits) => edits,
             Err(InvalidInput(why)) => return Ok(self.page(form)?.invalid_input(why).into()),
         };
-        let forms = login_forms(
-            self.web,
-            self.language,
-            headers,
-            /* is_first_password */ true,
-        );
+        let forms = self.first_login_forms(headers);
         let login_result = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
         match login_result.await {
             Ok(outcome) => Ok(login_reply(outcome, &forms, headers)),
@@ -368,18 +382,18 @@ impl OpenLink<'_> {
     /// Redirects to the identity provider `name`, which the new user has chosen as their sign-in
     /// method.
     async fn go_to_provider(&self, caller: &Caller, headers: &HeaderMap, name: &str) -> Reply {
-        let next = login_forms(
-            self.web,
-            self.language,
-            headers,
-            /* is_first_password */ true,
-        )
-        .next;
+        let next = self.first_login_forms(headers).next;
         let intent = Intent::Accept(&self.holder);
         match providers::depart(self.web, caller, headers, name, intent, &next).await {
             Ok((url, cookies)) => Reply::To(url).with_cookies(cookies),
             Err(error) => Reply::Page(providers::failure(self.language, &error, &self.path())),
         }
+    }
+
+    /// Creates the login forms for a user who is choosing their first sign-in method.
+    fn first_login_forms(&self, headers: &HeaderMap) -> LoginForms<'_> {
+        let is_first_password = true;
+        login_forms(self.web, self.language, headers, is_first_password)
     }
 
     fn path(&self) -> String {
@@ -405,8 +419,8 @@ impl OpenLink<'_> {
         Ok(edits)
     }
 
-    /// Creates the link's page. Its one form is that for a password; the script adds the button for
-    /// a passkey.
+    /// Creates the link's page with the password form, to which the page's JavaScript adds the
+    /// button for a passkey. `form` has the values of a rejected submission.
     fn page(&self, form: &FormValues) -> Result<Page, ServiceError> {
         let service = &self.web.service;
         let language = self.language;
@@ -420,6 +434,7 @@ impl OpenLink<'_> {
         };
         let mut section = PageSection::default();
         let mut fields = Vec::new();
+        // A username that cannot be edited is still part of the form, for password managers.
         let mut username = None;
         if self.asks_for_names && self.holder.may_rename_itself {
             fields.push(
@@ -498,16 +513,24 @@ impl OpenLink<'_> {
     }
 }
 
-/// Starts a web console session with the new password after a password link was used. `was_set_now`
-/// tells whether this request has set the password. If not, an earlier request may have set it, and
-/// a wrong password means that the link was already used or has expired.
-async fn log_in_after_link(
+/// Whether the password in a form has become the account's password.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PasswordSet {
+    /// This request has set it.
+    Now,
+    /// The link is invalid, perhaps because an earlier submission of the form has set it. If the
+    /// password is wrong, the link was used for something else or has expired.
+    MaybeEarlier,
+}
+
+/// Starts a web console session with the password in a link's form.
+async fn log_in(
     web: &Web,
     language: Language,
     caller: Caller,
     headers: &HeaderMap,
     form: &FormValues,
-    was_set_now: bool,
+    password_set: PasswordSet,
 ) -> Result<Reply, ServiceError> {
     // `login_name` is a username that the user has just chosen; `name` is the previous one.
     let name = form.find("login_name").unwrap_or(form.get("name"));
@@ -515,7 +538,8 @@ async fn log_in_after_link(
     let login_result = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match login_result.await {
         Ok(outcome) => login_reply(outcome, &forms, headers),
-        Err(_) if was_set_now => {
+        // The password has been changed although the login failed, so say that on the login page.
+        Err(_) if password_set == PasswordSet::Now => {
             let page = forms.first_page(name);
             Reply::Page(page.with_success(language.text("link-password-set")))
         }

@@ -37,8 +37,9 @@ use crate::{
 
 /// Maximum number of groups and apps that the page lists for a requirement.
 const OBJECTS_MAX: usize = 60;
-/// Number of affected users from which the page says "at least".
+/// Maximum number of affected users that are counted. At this number, the counts are lower bounds.
 const COUNTED_MAX: usize = 1_000;
+const WITHOUT_SSO: &str = "Users cannot set up MFA until single sign-on is set up.";
 
 /// The users to whom a requirement applies.
 enum Scope {
@@ -62,7 +63,8 @@ enum ScopeError {
 }
 
 impl Scope {
-    /// Reads the fields `scope` and `name`.
+    /// Reads the fields `scope` and `name`. An unknown scope means a group. The inner error is for
+    /// the visitor, and the outer one is a failed read.
     fn parse(
         reader: &Reader,
         values: &FormValues,
@@ -202,19 +204,18 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
     for requirement in LoginRequirement::ALL {
         // First the requirements that are directory settings, where 0 means off.
         for scope in [Scope::Everybody, Scope::Roles] {
-            let setting = scope.setting(requirement);
-            if settings
-                .iter()
-                .any(|entry| Some(entry.setting) == setting && entry.value != 0)
-            {
+            let Some(setting) = scope.setting(requirement) else {
+                continue;
+            };
+            let mut enabled = settings.iter().filter(|entry| entry.value != 0);
+            if enabled.any(|entry| entry.setting == setting) {
                 rows.push(row(&scope, requirement));
             }
         }
         // Then the groups and apps that have the requirement's flag.
         let is_set = SearchFilter::equal(requirement.attribute(), true_value());
         for object in reader.all(is_set, OBJECTS_MAX).await? {
-            let is_group = object.kind == ObjectKind::Group;
-            let scope = if is_group {
+            let scope = if object.kind == ObjectKind::Group {
                 Scope::Group(object)
             } else {
                 Scope::App(object)
@@ -233,8 +234,6 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
             .action("Set up single sign-on", Url::Appearance)
     }))
 }
-
-const WITHOUT_SSO: &str = "Users cannot set up MFA until single sign-on is set up.";
 
 fn true_value() -> AttributeValue {
     AttributeValue::Text("true".to_owned())
@@ -293,8 +292,9 @@ async fn preview(
         })));
     }
     let found = scan::by_filter(reader, SearchFilter::And(filter), COUNTED_MAX).await?;
+    // Users may be missing if the scan has stopped early or has reached the maximum.
     let is_partial = found.is_unfinished || found.objects.len() == COUNTED_MAX;
-    let count = |count: usize| {
+    let format_count = |count: usize| {
         if is_partial {
             format!("at least {count}")
         } else {
@@ -305,19 +305,19 @@ async fn preview(
     // `false` sorts first, so users without MFA are at the top.
     users.sort_by_key(has_second_factor);
     let without_mfa = users.iter().filter(|user| !has_second_factor(user)).count();
-    let affected = users.iter().map(|user| AffectedUser {
-        login_name: user.username().to_owned(),
-        has_second_factor: has_second_factor(user),
-    });
     let mut summary = PageSection::default()
         .lead(consequence(requirement, is_for_app))
-        .fact("Affected users", count(users.len()))
-        .fact("Without MFA", count(without_mfa))
+        .fact("Affected users", format_count(users.len()))
+        .fact("Without MFA", format_count(without_mfa))
         .form(PageForm {
             hidden: scope.fields(requirement),
             ..PageForm::new(Url::Requirements, "Require it")
         });
     if !is_partial {
+        let affected = users.iter().map(|user| AffectedUser {
+            login_name: user.username().to_owned(),
+            has_second_factor: has_second_factor(user),
+        });
         let impact = Impact::among(affected.collect(), requirement, is_for_app);
         summary.items = problem::sentences(&impact.warnings());
     }
@@ -367,8 +367,6 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         Ok(_) if is_required && !visit.has_sso()? => Err(ScopeError::WithoutSso),
         parsed => parsed,
     };
-    let service = visit.service();
-    let caller = &visit.caller;
     let scope = match scope {
         Ok(scope) => scope,
         Err(why) => {
@@ -377,12 +375,13 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         }
     };
     drop(reader);
+    // One branch always applies: `Scope::parse` returns `Everybody` only if it has a setting.
     if let Some(setting) = scope.setting(requirement) {
         let change = SettingChange::new(setting, Some(is_required.into()));
         let change = change.map_err(|why| Fault::new("setting a requirement", why))?;
-        service
-            .cluster()
-            .change_settings(caller, vec![change], None)
+        let cluster = visit.service().cluster();
+        cluster
+            .change_settings(&visit.caller, vec![change], None)
             .await?;
     } else if let Scope::Group(object) | Scope::App(object) = scope {
         let target = ObjectSelector::from_id(object.kind, object.id);

@@ -34,6 +34,9 @@ use crate::{
 const GROUPS_MAX: usize = 100;
 /// Choices for the length of a new membership, in hours.
 const DURATIONS_HOURS: [u64; 5] = [1, 8, 24, 168, 720];
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+/// Value of the field `term` for a membership that has a reason but no expiry.
+const PERMANENT: &str = "permanent";
 
 /// Creates the page section with the groups of an account or group, and the roles that they grant.
 pub(crate) fn groups(
@@ -78,6 +81,7 @@ pub(crate) fn groups(
         row.extend(may_manage.then(|| HtmlTableCell::button(remove)));
         rows.push(row);
     }
+    // A visitor who may not see all groups may be missing roles too, so the lead then names none.
     let sees_all = reader.shows_all_groups() || object.id == visit.visitor.account.id;
     let mut lead = match roles.as_slice() {
         _ if !sees_all => language.text("desk-shared-groups").to_owned(),
@@ -92,19 +96,18 @@ pub(crate) fn groups(
             &[("shown", &GROUPS_MAX.to_string())],
         );
     }
-    let columns = if may_manage { 4 } else { 3 };
-    let head = &[
+    let mut head = vec![
         language.text("desk-group"),
         language.text("desk-membership"),
         language.text("desk-roles"),
-        language.text("sessions-action"),
-    ][..columns];
+    ];
+    head.extend(may_manage.then(|| language.text("sessions-action")));
     let empty = if sees_all {
         language.text("desk-no-groups")
     } else {
         language.text("desk-there-are-none")
     };
-    let table = HtmlTable::new(head, empty, rows.into_iter().take(GROUPS_MAX));
+    let table = HtmlTable::new(&head, empty, rows.into_iter().take(GROUPS_MAX));
     let section = PageSection::new(language.text("desk-groups-and-roles"))
         .lead(lead)
         .table(table);
@@ -155,14 +158,14 @@ fn add_form(
     kind: SuggestionKind,
 ) -> PageForm {
     let hours =
-        DURATIONS_HOURS.map(|hours| (hours.to_string(), language.duration(hours * 60 * 60_000)));
+        DURATIONS_HOURS.map(|hours| (hours.to_string(), language.duration(hours * HOUR_MS)));
     let mut terms = vec![("", language.text("desk-no-end"))];
     terms.extend(
         hours
             .iter()
             .map(|(value, label)| (value.as_str(), label.as_str())),
     );
-    terms.push(("permanent", language.text("desk-permanent")));
+    terms.push((PERMANENT, language.text("desk-permanent")));
     PageForm::new(to, language.text("desk-add"))
         .field(HtmlFormField {
             help: non_empty(help),
@@ -267,6 +270,7 @@ async fn search_results(
     text: &str,
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
+    // Each match, after the description of its direct membership if it has one.
     let mut found = Vec::new();
     let mut is_partial = false;
     for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
@@ -284,6 +288,7 @@ async fn search_results(
             found.push((direct.transpose()?, object));
         }
     }
+    // `false` sorts first, so direct members are at the top.
     found.sort_by_key(|(direct, _)| direct.is_none());
     let rows = found
         .iter()
@@ -310,15 +315,10 @@ fn member_table(
     empty: &'static str,
     rows: Vec<Vec<HtmlTableCell>>,
 ) -> HtmlTable {
-    let all = [
-        "desk-name",
-        "desk-name-or-kind",
-        "desk-direct-member",
-        "sessions-action",
-    ];
-    let columns = if allowed.members { 4 } else { 3 };
-    let head = all.map(|id| language.text(id));
-    HtmlTable::new(&head[..columns], language.text(empty), rows)
+    let mut head = vec!["desk-name", "desk-name-or-kind", "desk-direct-member"];
+    head.extend(allowed.members.then_some("sessions-action"));
+    let head: Vec<_> = head.into_iter().map(|id| language.text(id)).collect();
+    HtmlTable::new(&head, language.text(empty), rows)
 }
 
 /// Creates the row of an account or group. `membership_text` describes its direct membership, and
@@ -379,8 +379,8 @@ pub(crate) async fn change_groups(
     account: &ObjectSelector,
 ) -> Result<FormOutcome, ServiceError> {
     let mut members = GroupMemberEdits::default();
-    if let Some(group) =
-        selector_in_field(visit, "remove").filter(|selector| selector.kind() == ObjectKind::Group)
+    if let Some(group) = selector_in_field(visit, "remove")
+        && group.kind() == ObjectKind::Group
     {
         members.remove.push(account.clone());
         return save(visit, account, group, members).await;
@@ -412,17 +412,16 @@ async fn save(
     if term.is_empty() {
         edit_members(visit, group, members).await?;
     } else {
-        // `None` is valid only for the term `permanent`, which is checked below.
-        let hours = term.parse::<u32>().ok().filter(|hours| *hours > 0);
         let invalid = |why: String| reject((StatusCode::UNPROCESSABLE_ENTITY, why));
         let reason = match parse_reason(visit.form.get("reason")) {
             Ok(reason) => reason,
             Err(why) => return Ok(invalid(format!("Reason: {why}."))),
         };
-        if hours.is_none() && term != "permanent" {
-            return Ok(invalid("Choose a time.".to_owned()));
-        }
-        let duration_ms = hours.map(|hours| u64::from(hours) * 60 * 60 * 1_000);
+        let duration_ms = match term.parse::<u32>() {
+            Ok(hours) if hours > 0 => Some(u64::from(hours) * HOUR_MS),
+            Err(_) if term == PERMANENT => None,
+            Ok(_) | Err(_) => return Ok(invalid("Choose a time.".to_owned())),
+        };
         let timed = TimedMembers {
             group,
             expected_version: None,
@@ -491,28 +490,27 @@ pub(crate) fn find_member(
     input: &str,
 ) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
     let input = input.trim();
-    // `kind` is empty without a prefix, and then both an account and a group are looked up.
-    let (kind, name) = match input.split_once(':') {
-        Some((kind @ ("account" | "group"), name)) => (kind, name),
-        Some(_) | None => ("", input),
+    let account = |name: &str| Username::parse(name).ok().map(ObjectSelector::Username);
+    let group = |name: &str| GroupName::parse(name).ok().map(ObjectSelector::GroupName);
+    let candidates = match input.split_once(':') {
+        Some(("account", name)) => [account(name), None],
+        Some(("group", name)) => [None, group(name)],
+        Some(_) | None => [account(input), group(input)],
     };
-    let account = Username::parse(name).ok().map(ObjectSelector::Username);
-    let group = GroupName::parse(name).ok().map(ObjectSelector::GroupName);
-    let account = if kind == "group" { None } else { account };
-    let group = if kind == "account" { None } else { group };
     let mut found = Vec::new();
-    for selector in [account, group].into_iter().flatten() {
+    for selector in candidates.into_iter().flatten() {
         if reader.find(&selector)?.is_some() {
             found.push(selector);
         }
     }
-    Ok(match found.pop() {
-        Some(member) if found.is_empty() => Ok(member),
-        Some(_) => Err((
+    Ok(match found.as_slice() {
+        [member] => Ok(member.clone()),
+        // Only an input without a prefix can match both.
+        [_, _, ..] => Err((
             StatusCode::CONFLICT,
-            format!("A user and a group have this name: enter account:{name} or group:{name}."),
+            format!("A user and a group have this name: enter account:{input} or group:{input}."),
         )),
-        None => Err((
+        [] => Err((
             StatusCode::NOT_FOUND,
             format!("There is no user or group named \"{input}\"."),
         )),

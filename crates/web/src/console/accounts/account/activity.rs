@@ -31,8 +31,11 @@ pub(super) const ROWS_MAX: usize = 20;
 /// The sections that the visitor may see.
 #[derive(Default)]
 pub(super) struct Activity {
+    /// The sign-in methods, for the tab *Profile*.
     pub(super) methods: Option<PageSection>,
+    /// Logins, linked identity providers and sessions, in this order, for the tab *Security*.
     pub(super) security: Vec<PageSection>,
+    /// The apps that the user has logged in to, for the tab *Applications*.
     pub(super) apps: Option<PageSection>,
 }
 
@@ -48,7 +51,8 @@ pub(super) async fn read(
     let allowed = &subject.allowed;
     let is_user = account.kind == ObjectKind::User;
     let mut activity = Activity::default();
-    if is_user && (allowed.logins || !visit.visitor.roles.is_empty()) {
+    let may_see_methods = allowed.logins || !visit.visitor.roles.is_empty();
+    if is_user && may_see_methods {
         activity.methods = Some(sign_in_methods(visit, account).await?);
         let links = providers::links_section(visit, subject).await?;
         activity.security.extend(links);
@@ -61,10 +65,8 @@ pub(super) async fn read(
     if !is_user {
         return Ok(activity);
     }
-    let service = visit.service();
-    let caller = &visit.caller;
-    let sessions = service.sessions().list(caller, &account.id).await?;
-    let apps = service.sso().connected_apps_of(caller, &account.id).await?;
+    let sessions = visit.service().sessions();
+    let sessions = sessions.list(&visit.caller, &account.id).await?;
     if allowed.sessions {
         page.buttons.push(ButtonForm::new(
             Url::SessionsOf(account.id),
@@ -77,9 +79,20 @@ pub(super) async fn read(
     let empty = language.text("desk-no-sessions");
     let section = table_section(language, "sessions-title", &head, empty, rows);
     activity.security.push(section);
+    activity.apps = Some(connected_apps(visit, account).await?);
+    Ok(activity)
+}
+
+/// Lists the apps that have access to the account now or, if there are none, the former ones.
+async fn connected_apps(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let language = visit.language;
+    let sso = visit.service().sso();
+    let apps = sso.connected_apps_of(&visit.caller, &account.id).await?;
     if apps.is_empty() {
-        activity.apps = Some(former_apps(visit, account).await?);
-        return Ok(activity);
+        return former_apps(visit, account).await;
     }
     let rows = apps.iter().map(|(app, grants)| {
         let latest = grants.iter().map(|grant| grant.token.created.time).max();
@@ -90,8 +103,7 @@ pub(super) async fn read(
         ]
     });
     let head = ["desk-app", "desk-last-login"].map(|id| language.text(id));
-    activity.apps = Some(table_section(language, "desk-apps", &head, "", rows));
-    Ok(activity)
+    Ok(table_section(language, "desk-apps", &head, "", rows))
 }
 
 /// Lists the apps whose access has ended, but that may still treat the account as logged in, as
@@ -153,15 +165,17 @@ fn table_section(
 
 fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
     let began = session.created.time;
+    let last_used = session.used_at.unwrap_or(began).max(began);
     let mut browser = vec![
         browsers::translate(visit.language, session.label.as_str()),
         session.created.client.without_port(),
     ];
+    // Omit a browser name or an IP address that is unknown.
     browser.retain(|part| !["", "-"].contains(&part.as_str()));
     vec![
         HtmlTableCell::lines(browser),
         HtmlTableCell::text(visit.translated_time(began)),
-        HtmlTableCell::text(visit.translated_time(session.used_at.unwrap_or(began).max(began))),
+        HtmlTableCell::text(visit.translated_time(last_used)),
     ]
 }
 
@@ -183,6 +197,7 @@ async fn sign_in_methods(
             .iter()
             .filter(move |factor| factor.second_factor() == Some(kind))
     };
+    // One line for each MFA method of a kind: its label, if any, and its last use.
     let describe = |kind| {
         let lines = of_kind(kind).map(|factor| {
             let used = match factor.used_at {
@@ -203,11 +218,12 @@ async fn sign_in_methods(
             lines.join("\n")
         }
     };
+    // An LDAP source may check the password instead of this directory.
     let source = visit.service().sources().password_source(account)?;
-    let password = match account.password_version {
-        _ if source.is_some() => Tone::Good.badge(language.text("desk-at-source")),
-        Some(_) => Tone::Good.badge(language.text("desk-set")),
-        None => Tone::Plain.badge(language.text("desk-none")),
+    let password = match (source, &account.password_version) {
+        (Some(_), _) => Tone::Good.badge(language.text("desk-at-source")),
+        (None, Some(_)) => Tone::Good.badge(language.text("desk-set")),
+        (None, None) => Tone::Plain.badge(language.text("desk-none")),
     };
     let mut section = PageSection::new(language.text("desk-ways"))
         .state(language.text("desk-password"), password)
@@ -219,7 +235,8 @@ async fn sign_in_methods(
             language.text("factors-app"),
             describe(SecondFactorKind::Totp),
         );
-    if !listed.factors.is_empty() {
+    let has_mfa = !listed.factors.is_empty();
+    if has_mfa {
         let count = of_kind(SecondFactorKind::RecoveryCode).count() as u64;
         let left = language.plural("desk-codes-left", count, &[]);
         section = section.fact(language.text("factors-codes"), left);
@@ -229,9 +246,9 @@ async fn sign_in_methods(
         let text = language.format("desk-codes-locked", &[("time", &time)]);
         section = section.state(language.text("desk-codes"), Tone::Bad.badge(text));
     }
-    let requirement = match (listed.is_required, listed.factors.is_empty()) {
-        (true, true) => Tone::Warning.badge(language.text("desk-required-missing")),
-        (true, false) => Tone::Good.badge(language.text("desk-required")),
+    let requirement = match (listed.is_required, has_mfa) {
+        (true, false) => Tone::Warning.badge(language.text("desk-required-missing")),
+        (true, true) => Tone::Good.badge(language.text("desk-required")),
         (false, _) => Tone::Plain.badge(language.text("desk-optional")),
     };
     section = section.state(language.text("desk-second-factor"), requirement);

@@ -23,6 +23,8 @@ const EXAMPLE_CHARS_MAX: usize = 40;
 /// characters.
 const IGNORED: &str = "-";
 const AUTOMATIC: &str = "=";
+/// Value of the placeholder choice, which a browser does not submit for a required field.
+const NO_CHOICE: &str = "";
 
 /// A column of an uploaded CSV file.
 #[derive(Debug, Clone)]
@@ -30,40 +32,47 @@ pub(super) struct ImportColumn {
     name: String,
     /// Value in the first record. Empty for a column that may have passwords.
     example: String,
-    /// Names of the fields that the column provides without a choice, separated by ", ". Empty if
-    /// the column is recognized but not imported, and `None` if it is not recognized.
-    automatic: Option<String>,
-    /// Value of the choice that is selected. Empty if the visitor has to choose.
+    /// Names of the fields that the column's own name maps it to. Empty if the column is recognized
+    /// but not imported, and `None` if it is not recognized.
+    automatic: Option<Vec<String>>,
+    /// The choice that the form selects: a field name, `AUTOMATIC`, `IGNORED` or `NO_CHOICE`.
     chosen: String,
-    /// Whether the column's name is not recognised, and the visitor has neither mapped nor ignored
-    /// it.
+    /// Whether the column's name is not recognized, and the visitor has neither mapped nor ignored
+    /// it. `chosen` is then only a suggestion.
     is_undecided: bool,
 }
 
+impl ImportColumn {
+    /// Whether the selected choice imports the column into this field.
+    fn maps_to(&self, field: &str) -> bool {
+        match (self.chosen.as_str(), &self.automatic) {
+            (AUTOMATIC, Some(fields)) => fields.iter().any(|name| name == field),
+            (chosen, _) => chosen == field,
+        }
+    }
+}
+
 /// Describes the columns of a file by their names and first values. Empty if they are too many for
-/// the form.
+/// the form. `rules` has the visitor's choices so far.
 pub(super) fn columns(
     headers: Vec<(String, String)>,
     rules: &ImportColumnRules<'_>,
 ) -> Vec<ImportColumn> {
+    // The rules without any choices, which recognize columns by name alone.
     let default_rules = ImportColumnRules::new(rules.schema, Vec::new(), Vec::new(), false)
         .expect("no options contradict each other");
     let named = headers.into_iter().filter(|(name, _)| !name.is_empty());
     let columns = named.map(|(name, example)| {
-        let automatic = default_rules.fields(&name).map(|fields| {
-            fields
-                .iter()
-                .map(|field| field.name())
-                .collect::<Vec<_>>()
-                .join(", ")
-        });
+        let automatic: Option<Vec<String>> = default_rules
+            .fields(&name)
+            .map(|fields| fields.iter().map(|field| field.name().to_owned()).collect());
         let chosen = match (rules.mapped(&name).first(), &automatic) {
             (Some(field), _) => field.name(),
             _ if rules.ignores(&name) => IGNORED,
             (None, Some(_)) => AUTOMATIC,
             // The column may say who must not log in. Ignoring it could give access to users who
             // have left, so the visitor must decide.
-            (None, None) if may_limit_logins(&name) => "",
+            (None, None) if may_limit_logins(&name) => NO_CHOICE,
             (None, None) => IGNORED,
         };
         let is_secret = [name.as_str(), chosen]
@@ -95,14 +104,6 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
     let names: Vec<_> = undecided
         .map(|column| shortened(&column.name, EXAMPLE_CHARS_MAX))
         .collect();
-    let is_mapped = |field: &str| {
-        columns
-            .iter()
-            .any(|column| match (column.chosen.as_str(), &column.automatic) {
-                (AUTOMATIC, Some(fields)) => fields.split(", ").any(|name| name == field),
-                (chosen, _) => chosen == field,
-            })
-    };
     if !names.is_empty() {
         let may_mark_inactive =
             |column: &ImportColumn| column.is_undecided && may_limit_logins(&column.name);
@@ -111,63 +112,32 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
         } else {
             ", or ignore them"
         };
-        Some(format!(
-            "Columns not recognized: {}. Choose their fields below{advice}.",
-            names.join(", ")
-        ))
-    } else if !is_mapped("login_name") {
-        Some("Choose Username for one column.".to_owned())
-    } else if !["real_name", "given_name", "family_name"]
-        .into_iter()
-        .any(is_mapped)
-    {
-        Some("Choose Full name for one column, or Given name and Family name for two.".to_owned())
-    } else {
-        None
+        let names = names.join(", ");
+        return Some(format!(
+            "Columns not recognized: {names}. Choose their fields below{advice}."
+        ));
     }
+    let is_mapped = |field: &str| columns.iter().any(|column| column.maps_to(field));
+    if !is_mapped("login_name") {
+        return Some("Choose Username for one column.".to_owned());
+    }
+    let name_fields = ["real_name", "given_name", "family_name"];
+    if !name_fields.into_iter().any(is_mapped) {
+        let text = "Choose Full name for one column, or Given name and Family name for two.";
+        return Some(text.to_owned());
+    }
+    None
 }
 
+/// Creates the form with a drop-down list for each column.
 pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
     let fields = columns.iter().enumerate().map(|(index, column)| {
-        let automatic = column
-            .automatic
-            .as_ref()
-            .map(|fields| match fields.as_str() {
-                "" => "automatic: not imported".to_owned(),
-                names => {
-                    let labels: Vec<_> =
-                        names.split(", ").map(|name| label(schema, name)).collect();
-                    format!("automatic: {}", labels.join(", "))
-                }
-            });
-        let default_choice = match &automatic {
-            Some(label) => (AUTOMATIC, label.as_str()),
-            None => ("", "choose"),
-        };
-        let names = AccountField::for_users(schema)
-            .filter(|field| ![AccountField::Id, AccountField::TotpSeed].contains(field));
-        let mut names: Vec<_> = names.map(AccountField::name).collect();
-        // The upload form may have mapped the column to a field of service accounts.
-        if !["", AUTOMATIC, IGNORED].contains(&column.chosen.as_str())
-            && !names.contains(&column.chosen.as_str())
-        {
-            names.push(&column.chosen);
-        }
-        let labels: Vec<_> = names.iter().map(|name| label(schema, name)).collect();
-        let names = names.into_iter().zip(labels.iter().map(String::as_str));
+        let label = shortened(&column.name, EXAMPLE_CHARS_MAX);
         HtmlFormField {
-            input: FormInputType::choice(
-                [default_choice, (IGNORED, "ignore")]
-                    .into_iter()
-                    .chain(names),
-            ),
+            input: choices(schema, column),
             help: non_empty(help(column)),
-            is_required: automatic.is_none(),
-            ..HtmlFormField::new(
-                &field_name(index),
-                &shortened(&column.name, EXAMPLE_CHARS_MAX),
-                &column.chosen,
-            )
+            is_required: column.automatic.is_none(),
+            ..HtmlFormField::new(&field_name(index), &label, &column.chosen)
         }
     });
     PageForm::new(Url::Import, "Show preview")
@@ -175,7 +145,33 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         .fields(fields.collect())
 }
 
-/// Label of the field with a name. Active Directory's own names stay as admins know them.
+/// Lists the choices for a column: its automatic mapping or a placeholder, ignoring it, and then
+/// the fields.
+fn choices(schema: &Schema, column: &ImportColumn) -> FormInputType {
+    let (first_value, first_label) = match column.automatic.as_deref() {
+        None => (NO_CHOICE, "choose".to_owned()),
+        Some([]) => (AUTOMATIC, "automatic: not imported".to_owned()),
+        Some(names) => {
+            let labels: Vec<_> = names.iter().map(|name| label(schema, name)).collect();
+            (AUTOMATIC, format!("automatic: {}", labels.join(", ")))
+        }
+    };
+    let offered = AccountField::for_users(schema)
+        .filter(|field| ![AccountField::Id, AccountField::TotpSeed].contains(field));
+    let mut names: Vec<_> = offered.map(AccountField::name).collect();
+    // The upload form may have mapped the column to a field of service accounts.
+    let chosen = column.chosen.as_str();
+    if ![NO_CHOICE, AUTOMATIC, IGNORED].contains(&chosen) && !names.contains(&chosen) {
+        names.push(chosen);
+    }
+    let labels: Vec<_> = names.iter().map(|name| label(schema, name)).collect();
+    let fields = names.into_iter().zip(labels.iter().map(String::as_str));
+    let special = [(first_value, first_label.as_str()), (IGNORED, "ignore")];
+    FormInputType::choice(special.into_iter().chain(fields))
+}
+
+/// Label of the field with a name. Names with capitals, such as `userAccountControl`, are Active
+/// Directory's and stay as admins know them.
 fn label(schema: &Schema, name: &str) -> String {
     match schema.by_name(name) {
         Ok(row) => fields::label(row),
@@ -193,13 +189,14 @@ fn help(column: &ImportColumn) -> String {
     parts.join(" ")
 }
 
-/// Converts the choices in a form to the values of `--map` and of `--ignore`.
+/// Converts the choices in a form to the options of `quorid import`: the `COLUMN=FIELD` values of
+/// `--map`, and the column names of `--ignore`.
 pub(super) fn options(columns: &[ImportColumn], form: &FormValues) -> (Vec<String>, Vec<String>) {
     let mut maps = Vec::new();
     let mut ignored = Vec::new();
     for (index, column) in columns.iter().enumerate() {
         match form.get(&field_name(index)) {
-            "" | AUTOMATIC => {}
+            NO_CHOICE | AUTOMATIC => {}
             IGNORED => ignored.push(column.name.clone()),
             field => maps.push(format!("{}={field}", column.name)),
         }

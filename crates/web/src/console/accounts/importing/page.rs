@@ -5,8 +5,8 @@ use quorid_directory::Role;
 use quorid_formats::encoding::Encoding;
 
 use super::{
-    Action, CREATE_GROUPS, ENCODING, ImportJob, ImportPhase, file::UploadedImportFile, mapping,
-    rejections::RejectedImportLines,
+    Action, CREATE_GROUPS, ENCODING, ImportJob, ImportPhase, ImportProgress,
+    file::UploadedImportFile, mapping, rejections::RejectedImportLines,
 };
 use crate::{
     console::{accounts::invitations, visit::Visit},
@@ -59,43 +59,12 @@ fn upload_section() -> PageSection {
 /// Shows an import: the summary of its phase, then the lists and forms that this phase allows.
 fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
     let state = import.state.lock();
-    let done = state.created + state.unchanged + state.rejected.count();
     let action_form =
         |action: Action, submit| PageForm::new(Url::Import, submit).hidden(ACTION, action);
-    let mut section = PageSection::new(&import.file_name);
-    if !state.ignored.is_empty() {
-        section = section.fact("Ignored columns", state.ignored.join(", "));
+    if let ImportPhase::Mapping(Some(why)) = &state.phase {
+        page = page.error(StatusCode::OK, why);
     }
-    let rejected = format!("{} lines", state.rejected.count());
-    section = match &state.phase {
-        ImportPhase::Mapping(why) => {
-            if !why.is_empty() {
-                page = page.error(StatusCode::OK, why);
-            }
-            section
-                .lead("Choose the field to import each column into. Nothing has been changed yet.")
-                .form(mapping::form(&visit.service().objects().schema(), &state.columns))
-        }
-        ImportPhase::Planned => section
-            .lead("Nothing has been changed yet.")
-            .fact("Would be created", state.created)
-            .fact("Already exist", state.unchanged)
-            .fact("Would be rejected", rejected),
-        ImportPhase::Running => section
-            .lead("The users are being created. You can leave this page, but the import stops when you log out.")
-            .fact("Done so far", done),
-        ImportPhase::Done => section
-            .lead("Done.")
-            .fact("Created", state.created)
-            .fact("New groups", state.new_groups.len())
-            .fact("Already existed", state.unchanged)
-            .fact("Rejected", rejected),
-        ImportPhase::Stopped(why) => section
-            .lead(format!(
-                "The import stopped. {why} Choose the same file again to continue: no user is created twice."
-            ))
-            .fact("Created", state.created),
-    };
+    let mut section = summary(visit, &import.file_name, &state);
     if state.phase == ImportPhase::Planned && state.has_changes {
         let form = action_form(Action::Start, "Create them");
         section = section.form(form.field(groups_field(&state.new_groups)));
@@ -133,10 +102,44 @@ fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
         page = page.section(PageSection::new("Another file").form(form));
     }
     Page {
-        // The web console page of an import is also updated after the import has ended, so that a
-        // waiting browser shows the result.
+        // A browser updates a live page when its content changes. The page stays live after the
+        // import has ended, so that a waiting browser shows the result.
         is_live: !matches!(state.phase, ImportPhase::Mapping(_) | ImportPhase::Planned),
         ..page
+    }
+}
+
+/// Creates the first section: the mapping form, or the counts of the current phase.
+fn summary(visit: &Visit, file_name: &str, state: &ImportProgress) -> PageSection {
+    let mut section = PageSection::new(file_name);
+    if !state.ignored.is_empty() {
+        section = section.fact("Ignored columns", state.ignored.join(", "));
+    }
+    let rejected = format!("{} lines", state.rejected.count());
+    let processed = state.created + state.unchanged + state.rejected.count();
+    match &state.phase {
+        ImportPhase::Mapping(_) => section
+            .lead("Choose the field to import each column into. Nothing has been changed yet.")
+            .form(mapping::form(&visit.service().objects().schema(), &state.columns)),
+        ImportPhase::Planned => section
+            .lead("Nothing has been changed yet.")
+            .fact("Would be created", state.created)
+            .fact("Already exist", state.unchanged)
+            .fact("Would be rejected", rejected),
+        ImportPhase::Running => section
+            .lead("The users are being created. You can leave this page, but the import stops when you log out.")
+            .fact("Done so far", processed),
+        ImportPhase::Done => section
+            .lead("Done.")
+            .fact("Created", state.created)
+            .fact("New groups", state.new_groups.len())
+            .fact("Already existed", state.unchanged)
+            .fact("Rejected", rejected),
+        ImportPhase::Stopped(why) => section
+            .lead(format!(
+                "The import stopped. {why} Choose the same file again to continue: no user is created twice."
+            ))
+            .fact("Created", state.created),
     }
 }
 

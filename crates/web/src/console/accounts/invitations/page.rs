@@ -36,6 +36,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         .lead(language.text("desk-invitations-lead"))
         .with_success(&result_text(visit));
     page = with_actions(page, visit, counts);
+    // These problems are shown as errors, although the request itself has succeeded.
     if visit.web.email().is_none() {
         page = page.error(StatusCode::OK, no_email_text(language));
     } else if let Some(why) = deferral_reason(visit).await? {
@@ -67,7 +68,7 @@ async fn list(
     Ok(listed.await?.value)
 }
 
-/// The error of a deferred email.
+/// The error of the first deferred email, as an example for all. `None` if none is deferred.
 async fn deferral_reason(visit: &Visit) -> Result<Option<String>, ServiceError> {
     let deferred = list(visit, &[InvitationStage::Deferred], None, 1).await?;
     Ok(deferred.page.items.first().map(ShownInvitation::reason))
@@ -77,18 +78,18 @@ async fn deferral_reason(visit: &Visit) -> Result<Option<String>, ServiceError> 
 fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page {
     let language = visit.language;
     let can_email = visit.web.email().is_some();
-    let attempted = counts.sent + counts.failed;
+    let sent_or_failed = counts.sent + counts.failed;
     let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
     if can_email {
         page = page.button(language.text("desk-invite-all"), to(Action::Invite));
     }
-    if can_email && attempted > 0 {
+    if can_email && sent_or_failed > 0 {
         page = page.link(
             language.text("desk-send-all-again"),
             to(Action::InviteAgain),
         );
     }
-    if attempted + counts.waiting + counts.deferred > 0 {
+    if sent_or_failed + counts.waiting + counts.deferred > 0 {
         page = page.link(language.text("desk-cancel-all"), to(Action::Cancel));
     }
     page
@@ -173,7 +174,7 @@ fn row(
             .hidden(ACTION, action)
             .hidden("state", stage_filter.map_or("", |stage| stage.as_str()))
     };
-    let state = if item.is_expired {
+    let label = if item.is_expired {
         language.text("desk-stage-expired")
     } else {
         stage_text(language, stage)
@@ -184,7 +185,7 @@ fn row(
     vec![
         HtmlTableCell::link(&item.login_name, path(ObjectKind::User, id)),
         HtmlTableCell::text(&item.invitation.address),
-        HtmlTableCell::badge(tone.badge(state)),
+        HtmlTableCell::badge(tone.badge(label)),
         HtmlTableCell::lines(details),
         HtmlTableCell::button(may_resend.then_some(resend)),
         HtmlTableCell::button(Some(withdraw)),
@@ -201,6 +202,7 @@ fn stage_text(language: Language, stage: InvitationStage) -> &'static str {
     })
 }
 
+/// The URL of this page, limited to a stage, with additional parameters as `NAME=VALUE`.
 fn url(stage: Option<InvitationStage>, parameters: &[String]) -> String {
     let state = stage.map(|stage| format!("state={}", stage.as_str()));
     let all: Vec<_> = state.into_iter().chain(parameters.to_vec()).collect();
@@ -208,28 +210,32 @@ fn url(stage: Option<InvitationStage>, parameters: &[String]) -> String {
     format!("{}{separator}{}", Url::Invitations, all.join("&"))
 }
 
-/// Redirects to the list of a `state`, with the result of an action. The URL has only numbers, so
-/// that a link cannot make the page show other text.
-pub(super) fn result(action: Action, tally: &Tally, state: &str) -> Reply {
+/// Redirects to the list, limited to the stage `state` if it names one, with the result of an
+/// action. The URL has only numbers, so that a link cannot make the page show other text.
+pub(super) fn redirect_to_result(action: Action, tally: &Tally, state: Option<&str>) -> Reply {
+    let stage = state.and_then(InvitationStage::parse_unanswered);
     let skipped = tally
         .skipped
         .iter()
         .map(|(obstacle, n)| (obstacle.as_str(), *n));
-    let numbers = [(action.done(), tally.done)].into_iter().chain(skipped);
+    let numbers = [(action.count_parameter(), tally.done)]
+        .into_iter()
+        .chain(skipped);
     let numbers: Vec<_> = numbers.map(|(name, n)| format!("{name}={n}")).collect();
-    Reply::To(url(InvitationStage::parse_unanswered(state), &numbers))
+    Reply::To(url(stage, &numbers))
 }
 
-/// Describes the [`result`] in the page's URL; empty if it has none.
+/// Describes the counts that [`redirect_to_result`] has put in the URL; empty if it has none.
 fn result_text(visit: &Visit) -> String {
     let language = visit.language;
     let number = |name| visit.query.get(name).parse().ok();
-    let done = [
+    let messages = [
         (Action::Invite, "desk-invited"),
         (Action::Cancel, "desk-cancelled"),
     ];
-    let done = done
-        .map(|(action, message)| number(action.done()).map(|n| language.plural(message, n, &[])));
+    let done = messages.map(|(action, message)| {
+        number(action.count_parameter()).map(|n| language.plural(message, n, &[]))
+    });
     let skipped = InvitationObstacle::ALL.map(|obstacle| {
         let why = obstacle_text(language, obstacle);
         number(obstacle.as_str()).map(|n| language.plural("desk-skipped", n, &[("why", why)]))
@@ -245,7 +251,7 @@ pub(super) fn confirmation(
     tally: &Tally,
     form: PageForm,
 ) -> Page {
-    let (title, lead, done) = match action {
+    let (title, lead, count_label) = match action {
         Action::Invite | Action::InviteAgain => (
             "desk-send-invitations",
             "desk-send-lead",
@@ -259,7 +265,7 @@ pub(super) fn confirmation(
     };
     let mut section = PageSection::default()
         .lead(language.text(lead))
-        .fact(language.text(done), tally.done);
+        .fact(language.text(count_label), tally.done);
     for (obstacle, count) in &tally.skipped {
         let why = obstacle_text(language, *obstacle);
         section = section.fact(&language.format("desk-will-skip", &[("why", why)]), count);
