@@ -34,6 +34,8 @@ const STREAM_LIFETIME: Duration = Duration::from_secs(5 * 60);
 /// Interval of keep-alive comments in the stream of a live page, with which both sides detect a
 /// broken connection.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
+/// A line that begins with a colon is a comment in an event stream, and browsers ignore it.
+const KEEP_ALIVE_COMMENT: &str = ":\n\n";
 /// Maximum number of live pages that one account may have open in the web console.
 const PER_ACCOUNT_MAX: usize = 8;
 /// Maximum number of live pages that are open at this server, because the server computes each of
@@ -87,13 +89,15 @@ struct EventStream {
     headers: HeaderMap,
     cluster: ClusterWatch,
     phase: watch::Receiver<ShutdownPhase>,
+    /// When the stream ends.
     deadline: Instant,
-    /// HTML of the live page that was sent last.
+    /// HTML of the live page that was sent last. Empty before the first event.
     last_html: String,
+    /// When the last event or keep-alive comment was sent.
     sent_at: Instant,
     /// Revision of the directory at which the page was computed last; it is computed again only
-    /// when that changes. `None` if the page also depends on other state, and is computed at every
-    /// check.
+    /// when that changes. With `None`, it is computed at every check: before the first event, and
+    /// if the page also depends on other state.
     revision: Option<Revision>,
     _guard: LivePageGuard,
 }
@@ -115,6 +119,7 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
             return response(Reply::Page(page), &visit);
         }
     };
+    // `Remote` stands for the connection, which is closed if the browser stops reading the events.
     let Some(remote) = parts.extensions.get::<Remote>() else {
         return response(Reply::Page(page), &visit);
     };
@@ -174,12 +179,13 @@ impl EventStream {
             }
             if self.sent_at.elapsed() >= KEEP_ALIVE_INTERVAL {
                 self.sent_at = Instant::now();
-                return Some(":\n\n".to_owned());
+                return Some(KEEP_ALIVE_COMMENT.to_owned());
             }
         }
     }
 
-    /// Computes the HTML of the page. `None` if the visitor may not see the page any more.
+    /// Computes the HTML of the page, and records its revision. `None` if there is no page to send,
+    /// for example because the visitor may not see it any more.
     async fn compute(&mut self) -> Option<String> {
         let Ok(Reply::Page(page)) = routes::answer(&self.visit, &self.headers).await else {
             return None;
@@ -193,8 +199,8 @@ impl EventStream {
             .ok()
     }
 
-    /// Whether the session is still valid. Also updates the visitor's roles. The check uses the
-    /// state of this server, so that live pages work without a Raft leader.
+    /// Reads the visitor's account and roles again, and returns whether the session is still valid.
+    /// Uses the state of this server, so that live pages work without a Raft leader.
     fn refresh_session(&mut self) -> bool {
         let Some(LoginCredentials::Token { token, .. }) = self.visit.caller.login() else {
             return false;

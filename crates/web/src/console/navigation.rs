@@ -31,11 +31,11 @@ impl Area {
 pub(super) fn frame(visit: &Visit) -> NavigationBar {
     let account = &visit.visitor.account;
     // A visitor who must set up MFA first gets no navigation.
-    let is_admitted = !visit.visitor.must_add_factor;
+    let must_add_factor = visit.visitor.must_add_factor;
     let mut frame = NavigationBar {
         name: account.username().to_owned(),
         avatar: Avatar::for_account(account.username(), account.text(REAL_NAME)),
-        is_staff: is_admitted && visit.is_staff(),
+        is_staff: !must_add_factor && visit.is_staff(),
         entries: Vec::new(),
         user_menu: Vec::new(),
         tabs: Vec::new(),
@@ -47,34 +47,38 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
     if visit.path == "search" {
         visit.query.get("q").clone_into(&mut frame.search);
     }
-    if !is_admitted {
+    if must_add_factor {
         return frame;
     }
     let mut areas = own_areas(visit);
-    // For the staff, the visitor's own pages are in the user menu instead of the main navigation.
+    // Staff are visitors with a role for the admin pages. Their own pages are in the user menu
+    // instead of the main navigation.
     if frame.is_staff {
         let own = areas.drain(..);
         frame.user_menu = own.map(|area| area.link(visit)).collect();
     }
     areas.extend(shared_areas(visit));
-    let parent = parent(visit);
-    let is_navigation_page = parent == format!("{CONSOLE}/{}", visit.path).trim_end_matches('/');
+    let listed_path = listed_path(visit);
+    let current_path = format!("{CONSOLE}/{}", visit.path);
+    let is_listed_page = listed_path == current_path.trim_end_matches('/');
     for area in areas {
-        let links = area.pages.iter().map(|(name, url)| PageLink {
-            is_here: url.to_string() == parent,
+        let tabs = area.pages.iter().map(|(name, url)| PageLink {
+            is_here: url.to_string() == listed_path,
             ..PageLink::new(name, *url)
         });
-        let mut links: Vec<_> = links.collect();
+        let mut tabs: Vec<_> = tabs.collect();
         let link = area.link(visit);
-        let is_here = links.iter().any(|link| link.is_here);
-        // A page of the navigation shows its siblings as tabs. A page below it shows a breadcrumb.
-        if is_here && is_navigation_page && links.len() > 1 {
-            frame.tabs = links;
-        } else if is_here && !is_navigation_page && frame.is_staff {
-            links.retain(|page| page.is_here && page.to != link.to);
+        let is_here = tabs.iter().any(|tab| tab.is_here);
+        // A page that the area lists shows the area's tabs. A page below it shows a breadcrumb: the
+        // area, and then the tab above the page, unless the area already links to that tab.
+        if is_here && is_listed_page && tabs.len() > 1 {
+            frame.tabs = tabs;
+        } else if is_here && !is_listed_page && frame.is_staff {
+            tabs.retain(|tab| tab.is_here && tab.to != link.to);
             frame.breadcrumb = vec![PageLink::new(&link.name, &link.to)];
-            frame.breadcrumb.append(&mut links);
+            frame.breadcrumb.append(&mut tabs);
         }
+        // Only the entry *Requests* shows a count.
         let count = match visit.waiting_requests.get() {
             Some(waiting) if link.to == Url::Requests.to_string() => *waiting,
             Some(_) | None => 0,
@@ -88,8 +92,8 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
     frame
 }
 
-/// Counts the requests that the visitor may answer. A page is worth showing without the number, so
-/// errors are ignored.
+/// Counts the requests that the visitor may answer, and stores the number in
+/// `visit.waiting_requests`. A page is worth showing without the number, so errors are ignored.
 pub(super) async fn count_requests(visit: &Visit) {
     if visit.waiting_requests.get().is_some() {
         return;
@@ -207,8 +211,9 @@ pub(super) fn home(visit: &Visit) -> Home {
     }
 }
 
-/// Returns the path of the navigation page that is the current page or its ancestor.
-fn parent(visit: &Visit) -> String {
+/// Returns the path under which the navigation lists the current page: its own, or that of the page
+/// above it.
+fn listed_path(visit: &Visit) -> String {
     let (first, rest) = visit.path.split_once('/').unwrap_or((&visit.path, ""));
     let url = match first {
         "" if home(visit) == Home::Apps => Url::OwnApps,

@@ -1,7 +1,8 @@
 //! The pages *Provisioning*, on which admins add, monitor and change SCIM targets and webhooks.
 //!
 //! A *target* is the SCIM server or the webhook endpoint of an app. An app has at most one of each.
-//! Its *namesakes* are users who have an active account there that Quorid does not manage.
+//! `Status::namesakes` counts the users who have an active account there that Quorid does not
+//! manage. The pages call them existing users.
 
 pub(super) mod actions;
 pub(super) mod offboardings;
@@ -104,8 +105,9 @@ fn badge(status: &Status) -> Badge {
     tone.badge(status.state.as_str().replace('_', " "))
 }
 
-/// Creates the page for a new target. Also returns the target's spec, with the values of the form
-/// if it was sent.
+/// Creates the page for a new target, and the target's spec. `BoundFields` ties each form field to
+/// a field of the spec: it shows the spec's value, after storing the sent one there if the request
+/// is a form submission.
 fn new_page(visit: &Visit, protocol: Protocol) -> (TargetSpec, Page) {
     let mut spec = TargetSpec {
         app: visit.query.get("app").to_owned(),
@@ -212,6 +214,7 @@ fn token_field() -> HtmlFormField {
         .required()
 }
 
+/// Creates the page of an app's targets, with a link to add each one that it does not have.
 pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {
     let selector = ObjectSelector::AccountId(app);
     let targets = visit
@@ -225,14 +228,11 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
         .await?
         .name_of(ObjectKind::Service, &app)?
         .unwrap_or_default();
-    let done = if visit.query.get("done") == "saved" {
-        "Saved."
-    } else {
-        ""
-    };
     let mut page = Page::new(format!("Provisioning of {name}"))
-        .with_success(done)
         .link("Service account", subject::path(ObjectKind::Service, app));
+    if visit.query.get("done") == "saved" {
+        page = page.with_success("Saved.");
+    }
     for protocol in Protocol::ALL {
         match targets.iter().find(|target| target.id.protocol == protocol) {
             Some(status) => page = with_target(page, visit, status),
@@ -274,6 +274,7 @@ fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
             .fact("Failed objects", status.failed)
             .fact("Existing users", status.namesakes)
             .fact("Last comparison", compared);
+        // For each SCIM feature that the target is missing, say what is done instead.
         for feature in status.lacks.iter() {
             section = section.fact(
                 &format!("Does not support {}", feature.as_str()),
@@ -316,8 +317,9 @@ fn action_table(status: &Status) -> HtmlTable {
     let protocol = status.id.protocol;
     let deactivations = status.progress.pending_deactivations;
     let creations = status.progress.pending_creations;
-    // Mass changes that exceed the threshold wait for approval. The button sends their number, so
-    // that it approves no more than the admin has seen.
+    // Mass changes that exceed the threshold wait for approval. *Approve* sends their number in the
+    // field `number`, so that it approves no more than the admin has seen. The other buttons send
+    // it too, but their actions ignore it.
     let pending = deactivations + creations;
     let approval = match creations {
         0 => format!("Deactivates {pending} users in the app. The dry run lists them."),
@@ -346,6 +348,7 @@ fn action_table(status: &Status) -> HtmlTable {
         add(button("Resume", Action::Resume), effect);
     } else {
         if status.failed > 0 || status.state == State::Failing {
+            // Resuming a target that is not paused makes it retry at once.
             let effect = "Retries now instead of waiting for the next attempt.";
             add(button("Try again", Action::Resume), effect);
         }

@@ -27,7 +27,8 @@ use crate::{
     url::Url,
 };
 
-/// Says which groups would lose an owner if these users were disabled or deleted.
+/// Returns a warning for each of these users who owns groups. Pages show them before the users are
+/// disabled or deleted.
 pub(crate) fn lost_owners(
     visit: &Visit,
     users: &[DirectoryObject],
@@ -47,6 +48,7 @@ pub(crate) fn lost_owners(
     Ok(sentences)
 }
 
+/// Shows the page of the group `id`, or handles one of its forms.
 pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceError> {
     let service = visit.service();
     let roster = service
@@ -72,10 +74,12 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
     let result = match (action, roster.review) {
         ("remove", _) => change(Vec::new(), members).await,
         ("add", None) => change(members, Vec::new()).await,
+        // With a review, adding and renewing are the same: the membership expires in one period.
         ("add" | "renew", Some(review)) => {
             let timed = TimedMembers {
                 group: group.clone(),
                 // A renewal from an old page must not bring back somebody who was removed since.
+                // Only the selection form sends a version.
                 expected_version: visit.form.get("version").parse().ok().map(Revision),
                 members,
                 duration_ms: Some(review.period_ms),
@@ -128,22 +132,11 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
     let language = visit.language;
     let url = Url::Review(roster.group.id);
     let mut members = PageSection::new(language.text("owners-members"));
-    let mut actions = Vec::new();
     if !roster.may_change {
         members = members.lead(language.text("owners-privileged"));
-    } else if let Some(review) = roster.review {
-        let duration = language.duration(review.period_ms);
+    } else if roster.review.is_some() {
         members = members.lead(language.text("owners-review-lead"));
-        let label = language.format("owners-renew", &[("duration", &duration)]);
-        actions.push(("renew".to_owned(), label));
     }
-    let remove = language.text("owners-remove");
-    actions.push(("remove".to_owned(), remove.to_owned()));
-    let action = HtmlFormField::new(ACTION, language.text("owners-selected"), "");
-    let mut selection = PageForm::new(url, language.text("owners-apply"))
-        .hidden("version", roster.version.0)
-        .field(action.with_input(FormInputType::Choice(actions)));
-    selection.id = Some("selection");
     let head = ["owners-selection", "owners-member", "access-until"].map(|id| language.text(id));
     // The first column has the checkboxes. Omit it if the visitor may not change the members.
     let first_column = if roster.may_change { 0 } else { 1 };
@@ -152,7 +145,8 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         .iter()
         .map(|member| row(visit, member).split_off(first_column));
     let table = HtmlTable {
-        selection: (roster.may_change && !roster.members.is_empty()).then_some(selection),
+        selection: (roster.may_change && !roster.members.is_empty())
+            .then(|| selection_form(visit, roster)),
         more: roster.next.map(|(kind, id)| {
             PageLink::new(
                 language.text("owners-more"),
@@ -182,6 +176,25 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         .hidden(ACTION, "add")
         .field(member.required());
     page.section(PageSection::new(language.text("owners-add-title")).form(form))
+}
+
+/// Creates the form that renews or removes the members whose checkboxes are selected.
+fn selection_form(visit: &Visit, roster: &Roster) -> PageForm {
+    let language = visit.language;
+    let mut actions = Vec::new();
+    if let Some(review) = roster.review {
+        let duration = language.duration(review.period_ms);
+        let label = language.format("owners-renew", &[("duration", &duration)]);
+        actions.push(("renew".to_owned(), label));
+    }
+    let remove = language.text("owners-remove");
+    actions.push(("remove".to_owned(), remove.to_owned()));
+    let action = HtmlFormField::new(ACTION, language.text("owners-selected"), "");
+    let mut form = PageForm::new(Url::Review(roster.group.id), language.text("owners-apply"))
+        .hidden("version", roster.version.0)
+        .field(action.with_input(FormInputType::Choice(actions)));
+    form.id = Some("selection");
+    form
 }
 
 fn row(visit: &Visit, member: &RosterEntry) -> Vec<HtmlTableCell> {

@@ -37,6 +37,7 @@ const PAGE: ChangePageLimits = ChangePageLimits {
 /// Length after which a value, such as an SSH key, is cut off.
 const VALUE_CHARS_MAX: usize = 80;
 
+/// Shows the changes of one account or group.
 pub(crate) async fn history(
     visit: &Visit,
     selector: &ObjectSelector,
@@ -53,20 +54,17 @@ pub(crate) async fn history(
             .history()
             .of_object(&visit.caller, selector, from, PAGE, ReadConsistency::Stale);
     let history = history.await?.value;
-    let mut page = Page::new("Activity");
     let id = match selector {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => *id,
         ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => {
             return Ok(Reply::To(Url::Console.into()));
         }
     };
-    let to = path(selector.kind(), id);
-    page = page.link("Back", to);
+    let mut page = Page::new("Activity").link("Back", path(selector.kind(), id));
     if let Some(next) = history.next {
-        let text = |name, at: Option<Revision>| at.map(|at| format!("{name}={at}"));
-        let query: Vec<_> = [text("own", next.own), text("mention", next.mention)]
+        let query: Vec<_> = [("own", next.own), ("mention", next.mention)]
             .into_iter()
-            .flatten()
+            .filter_map(|(name, revision)| Some(format!("{name}={}", revision?)))
             .collect();
         let url = if selector.kind() == ObjectKind::Group {
             Url::GroupHistory(id)
@@ -75,14 +73,10 @@ pub(crate) async fn history(
         };
         page = page.link("Older changes", url.with_query(query.join("&")));
     }
-    let lead = if history.is_truncated {
-        "Older changes are no longer kept."
-    } else {
-        ""
-    };
-    let section = PageSection::default()
-        .lead(lead)
-        .table(table(visit, history.changes).await?);
+    let mut section = PageSection::default().table(table(visit, history.changes).await?);
+    if history.is_truncated {
+        section = section.lead("Older changes are no longer kept.");
+    }
     Ok(Reply::Page(page.section(section)))
 }
 
@@ -121,12 +115,15 @@ pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
         .form(filter::form(visit))
         .table(table);
     Ok(Reply::Page(Page {
+        // Only the first page without filters updates itself.
         is_live: visit.query.is_empty(),
         revision: Some(latest.revision),
         ..Page::new("Activity").section(section)
     }))
 }
 
+/// Undoes the change whose revision the form names. Redirects to the object, or to *Activity* if
+/// the undo has deleted it or concerns no object.
 pub(crate) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
     let revision = visit.form.get("revision").parse().unwrap_or_default();
     let undone = visit
@@ -151,38 +148,16 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
     let reader = visit.reader().await?;
     let rows = changes.into_iter().map(|change| {
         let stamp = change.record.stamp();
-        // `change.actor` is the name of the author. If it is empty, the stamp's own text is shown.
-        let author = match (&stamp.actor, change.actor.as_str()) {
-            _ if stamp.is_by_server() => ChangeMetadata::SERVER_LABEL.to_owned(),
-            (ChangeAuthor::Admin(name), _) => format!("admin certificate \"{name}\""),
-            (actor, "") => actor.to_string(),
-            (_, name) => name.to_owned(),
-        };
         let mut time_and_address = vec![visit.time(stamp.time)];
         // `address` tells whether the change has a client address that the visitor may see.
         if change.address {
             time_and_address.push(stamp.client.without_port());
         }
-        let (name, lines) = match &change.record {
-            HistoryRecord::Object(record) => {
-                let to = match record.change_kind {
-                    ObjectChangeKind::Created
-                    | ObjectChangeKind::Changed
-                    | ObjectChangeKind::Restored => Some(path(record.kind, record.id)),
-                    ObjectChangeKind::Deleted | ObjectChangeKind::Purged => None,
-                };
-                let name = match record.name.as_str() {
-                    "" => record.id.to_string(),
-                    name => name.to_owned(),
-                };
-                (
-                    HtmlTableCell {
-                        to: to.map(String::from),
-                        ..HtmlTableCell::text(name)
-                    },
-                    describe_object_change(visit, &reader, &change, record)?,
-                )
-            }
+        let (object, description) = match &change.record {
+            HistoryRecord::Object(record) => (
+                object_cell(record),
+                describe_object_change(visit, &reader, &change, record)?,
+            ),
             HistoryRecord::Directory(record) => (
                 HtmlTableCell::text("the directory"),
                 describe_directory_change(&record.change),
@@ -192,19 +167,53 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
             .about(format!("the change of revision {}", change.revision))
             .hidden("revision", change.revision);
         let undo = revertible.contains(&change.revision).then_some(undo);
-        let time_and_address = HtmlTableCell::lines(time_and_address);
-        let author = HtmlTableCell::text(author);
         Ok(vec![
-            time_and_address,
-            author,
-            name,
-            HtmlTableCell::lines(lines),
+            HtmlTableCell::lines(time_and_address),
+            HtmlTableCell::text(author(&change)),
+            object,
+            HtmlTableCell::lines(description),
             HtmlTableCell::button(undo),
         ])
     });
     let rows = rows.collect::<Result<Vec<_>, ServiceError>>()?;
     let head = &["Time", "Changed by", "Object", "Change", "Action"];
     Ok(HtmlTable::new(head, "Nothing was changed.", rows))
+}
+
+/// Names who made a change.
+fn author(change: &VisibleChange) -> String {
+    let stamp = change.record.stamp();
+    if stamp.is_by_server() {
+        return ChangeMetadata::SERVER_LABEL.to_owned();
+    }
+    if let ChangeAuthor::Admin(name) = &stamp.actor {
+        return format!("admin certificate \"{name}\"");
+    }
+    // `change.actor` is the username of the author, and `stamp.actor` is the author's identity.
+    name_or_id(&change.actor, &stamp.actor)
+}
+
+/// Creates the cell with the name of the changed object: a link, unless the change deleted it.
+fn object_cell(record: &ChangeRecord) -> HtmlTableCell {
+    let url = match record.change_kind {
+        ObjectChangeKind::Created | ObjectChangeKind::Changed | ObjectChangeKind::Restored => {
+            Some(path(record.kind, record.id))
+        }
+        ObjectChangeKind::Deleted | ObjectChangeKind::Purged => None,
+    };
+    HtmlTableCell {
+        to: url.map(String::from),
+        ..HtmlTableCell::text(name_or_id(record.name.as_str(), &record.id))
+    }
+}
+
+/// An unknown name is empty in the history, such as that of a deleted member.
+fn name_or_id(name: &str, id: &impl ToString) -> String {
+    if name.is_empty() {
+        id.to_string()
+    } else {
+        name.to_owned()
+    }
 }
 
 /// Describes a change of an object, with a line for each part. `record` is the one in `change`.
@@ -214,24 +223,19 @@ fn describe_object_change(
     change: &VisibleChange,
     record: &ChangeRecord,
 ) -> Result<Vec<String>, ServiceError> {
-    let verb = match record.change_kind {
-        ObjectChangeKind::Created => "created",
-        ObjectChangeKind::Changed => "",
-        ObjectChangeKind::Deleted => "deleted",
-        ObjectChangeKind::Restored => "restored",
-        ObjectChangeKind::Purged => "erased",
+    let mut lines = match record.change_kind {
+        ObjectChangeKind::Created => vec!["created".to_owned()],
+        ObjectChangeKind::Changed => Vec::new(),
+        ObjectChangeKind::Deleted => vec!["deleted".to_owned()],
+        ObjectChangeKind::Restored => vec!["restored".to_owned()],
+        ObjectChangeKind::Purged => vec!["erased".to_owned()],
     };
-    let mut lines = Vec::new();
-    if !verb.is_empty() {
-        lines.push(verb.to_owned());
-    }
     if let Some(reverts) = record.reverts {
         lines.push(format!("undid the change of revision {reverts}"));
     }
     // The page does not show the attributes of a deleted object, which are only recorded for
     // restoring it.
-    let is_deleted = matches!(record.change_kind, ObjectChangeKind::Deleted);
-    if !is_deleted {
+    if record.change_kind != ObjectChangeKind::Deleted {
         for (number, values) in &record.attributes {
             let attribute = change.schema.by_number(*number);
             let text = |values| format_values(visit, reader, attribute, values);
@@ -286,16 +290,15 @@ fn describe_memberships(
     let mut lines = Vec::new();
     // `change.members` and `change.ends` have the names for the record's lists, in the same order.
     for (member, name) in record.members.iter().zip(&change.members) {
-        let name = match name.as_str() {
-            "" => member.member.to_string(),
-            name => name.to_owned(),
-        };
+        let name = name_or_id(name, &member.member);
         lines.push(if member.added {
             format!("New member: {name}")
         } else {
             format!("Removed member: {name}")
         });
     }
+    // `own_memberships` are the groups that the object itself joined or left: by their rules, or by
+    // being restored or deleted. The last case is not listed.
     if record.change_kind != ObjectChangeKind::Deleted {
         for (group, joined) in record.own_memberships() {
             let name = reader
@@ -311,13 +314,10 @@ fn describe_memberships(
     // `ends` has the memberships whose expiry has changed. A removed expiry is shown only if the
     // member was not also added or removed, which already has its line.
     for (end, name) in record.ends.iter().zip(&change.ends) {
-        if let Some(after) = end.after {
-            lines.push(format!("Member until {}: {name}", visit.time(after)));
-        } else if record
-            .members
-            .iter()
-            .all(|member| member.member != end.member)
-        {
+        let is_added_or_removed = || record.members.iter().any(|edit| edit.member == end.member);
+        if let Some(expiry) = end.after {
+            lines.push(format!("Member until {}: {name}", visit.time(expiry)));
+        } else if !is_added_or_removed() {
             lines.push(format!("Permanent member: {name}"));
         }
     }

@@ -1,8 +1,11 @@
 //! Conversion between attributes and form fields of the web console. The fields come from the
 //! schema, so they include attributes that an administrator added.
 //!
-//! A `row` is the schema's definition of one attribute. Each form field has a hidden companion,
-//! `was-NAME`, with a fingerprint of its original value, so that only changed fields become edits.
+//! A `row` is the schema's definition of one attribute. `row.field()` is not a form field: it has
+//! the label and hint of a built-in attribute, and is `None` for app options and custom attributes.
+//!
+//! Each form field has a hidden companion, `was-NAME`, with a fingerprint of its original value, so
+//! that only changed fields become edits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,14 +99,15 @@ pub(crate) fn shown_value(
     if !row.syntax.is_reference() {
         return Ok(text);
     }
-    let name = match text.parse::<ObjectId>().ok() {
-        Some(id) if row.syntax == AttributeSyntax::GroupReference => {
-            reader.name_of(ObjectKind::Group, &id)?
-        }
-        Some(id) => reader.name_of(ObjectKind::User, &id)?,
-        None => None,
+    let Ok(id) = text.parse::<ObjectId>() else {
+        return Ok(text);
     };
-    Ok(name.unwrap_or(text))
+    let kind = if row.syntax == AttributeSyntax::GroupReference {
+        ObjectKind::Group
+    } else {
+        ObjectKind::User
+    };
+    Ok(reader.name_of(kind, &id)?.unwrap_or(text))
 }
 
 /// Creates the form fields for the attributes that the visitor of the web console may change.
@@ -126,33 +130,41 @@ pub(crate) fn fields(
         if let Some(help) = requirement_help(row, object) {
             field.help = Some(help);
         }
-        if row.syntax == AttributeSyntax::Time && row.values_max == 1 {
+        if has_time_picker(row) {
             field.input = FormInputType::DateTime;
             field.help = Some(format!("Time zone: {}", zone.name()));
         }
         let current = form_value(reader, zone, row, object)?;
-        field.value.clone_from(&current);
         field.fingerprint = Some(value_fingerprint(&current));
-        // After a rejected form, show what the visitor entered, with the error or the conflict.
-        let sent =
-            submitted.and_then(|submitted| Some((submitted, changed_value(submitted.form, row)?)));
-        if let Some((submitted, sent)) = sent {
-            if submitted.is_conflict && sent != current {
-                field.error = Some(match current.as_str() {
-                    "" => submitted.language.text("profile-no-value").to_owned(),
-                    current => submitted
-                        .language
-                        .format("profile-current-value", &[("value", current)]),
-                });
-            }
-            if let Some(error) = submitted.errors.get(&row.number) {
-                field.error = Some(error.clone());
-            }
-            field.value = sent;
+        field.value = current;
+        if let Some(submitted) = submitted {
+            show_submitted(&mut field, row, submitted);
         }
         Ok::<_, ServiceError>(field)
     });
     fields.collect()
+}
+
+/// If the visitor changed a field of a rejected form, replaces its stored value by the entered one.
+/// Adds the reason why that is invalid, or else, after a conflict, a note with the stored value.
+fn show_submitted(field: &mut HtmlFormField, row: &SchemaAttribute, submitted: &RejectedForm<'_>) {
+    let Some(sent) = changed_value(submitted.form, row) else {
+        return;
+    };
+    let language = submitted.language;
+    if let Some(error) = submitted.errors.get(&row.number) {
+        field.error = Some(error.clone());
+    } else if submitted.is_conflict && sent != field.value {
+        field.error = Some(match field.value.as_str() {
+            "" => language.text("profile-no-value").to_owned(),
+            current => language.format("profile-current-value", &[("value", current)]),
+        });
+    }
+    field.value = sent;
+}
+
+fn has_time_picker(row: &SchemaAttribute) -> bool {
+    row.syntax == AttributeSyntax::Time && row.values_max == 1
 }
 
 /// The text of an attribute in its form field.
@@ -164,20 +176,18 @@ fn form_value(
 ) -> Result<String, ServiceError> {
     let text = format_values(reader, row, object)?;
     if let Some(checkboxes) = checkboxes(row) {
-        // A browser sends the selected boxes in this order.
+        // Use the order of the checkboxes, as a browser does, so that an unchanged selection comes
+        // back with the same fingerprint.
         let selected = checkboxes
             .into_iter()
             .map(|(value, _)| value)
             .filter(|value| text.lines().any(|line| line == *value));
         return Ok(selected.collect::<Vec<_>>().join("\n"));
     }
-    Ok(
-        if row.syntax == AttributeSyntax::Time && row.values_max == 1 {
-            zone.to_picker(&text)
-        } else {
-            text
-        },
-    )
+    if has_time_picker(row) {
+        return Ok(zone.to_picker(&text));
+    }
+    Ok(text)
 }
 
 /// Arranges the fields of an object's *Edit* form in sections, without those that do not apply to
@@ -198,7 +208,7 @@ pub(crate) fn in_sections(
         if object.values(row.number).is_empty() && !applies_to(object, row, section) {
             continue;
         }
-        // `row.field()` is `None` for the options of apps and for custom attributes.
+        // An app option or a custom attribute. `as_app_option` leaves the second unchanged.
         if row.field().is_none() {
             field = as_app_option(row, field);
         } else if row.syntax == AttributeSyntax::Flag {
@@ -252,8 +262,8 @@ pub(crate) fn as_app_option(row: &SchemaAttribute, mut field: HtmlFormField) -> 
         field.help = Some(option.hint.to_owned());
     }
     if let Some([unset, set]) = option.choices {
-        // A boolean attribute can be off by being absent or `false`. The "off" choice keeps the
-        // stored variant, so that saving the form changes nothing.
+        // A boolean attribute can be off by being absent or `false`. The choice for off keeps
+        // the stored variant, so that saving the form changes nothing.
         let unset_value = if field.value == "false" { "false" } else { "" };
         field.input = FormInputType::choice(vec![(unset_value, unset), ("true", set)]);
     }
@@ -284,7 +294,7 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
 )]
 pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
     let is_multi_valued = row.values_max > 1;
-    // `row.field()` describes how forms present a built-in attribute. Its hint takes precedence.
+    // The hint of a built-in attribute takes precedence over that of its syntax.
     let declared = row.field().map_or("", |field| field.hint);
     let help = match row.syntax {
         _ if !declared.is_empty() => declared,
@@ -383,12 +393,15 @@ fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let name = name(row);
     let old_fingerprint = form.find(&format!("was-{name}"));
     let is_original = |text: &str| old_fingerprint == Some(value_fingerprint(text).as_str());
-    // A browser sends nothing for an unselected checkbox, so a missing field means "cleared" if the
-    // form had checkboxes for it. A flag that was `false` was unselected already.
-    let had_checkboxes = old_fingerprint.is_some()
-        && (row.syntax == AttributeSyntax::Flag || checkboxes(row).is_some());
-    if form.find(&name).is_none() && (!had_checkboxes || is_original("false")) {
-        return None;
+    if form.find(&name).is_none() {
+        // A browser sends nothing for an unselected checkbox. So if the form had checkboxes for the
+        // attribute, the visitor has cleared it, unless it is a flag that was `false` already.
+        let had_checkboxes = old_fingerprint.is_some()
+            && (row.syntax == AttributeSyntax::Flag || checkboxes(row).is_some());
+        let is_cleared = had_checkboxes && !is_original("false");
+        if !is_cleared {
+            return None;
+        }
     }
     let text = form
         .all(&name)
@@ -419,7 +432,7 @@ pub(crate) fn edits(
         let Some(sent) = changed_value(form, row) else {
             continue;
         };
-        // Without a value, the client would have every flow.
+        // An OAuth client without a value may use every flow: the opposite of selecting none.
         if row.number == CLIENT_FLOW && sent.is_empty() {
             errors.insert(row.number, "Select at least one.".to_owned());
             continue;
@@ -431,24 +444,11 @@ pub(crate) fn edits(
         if sent == current {
             continue;
         }
-        let lines: Vec<&str> = match row.values_max {
-            1 => vec![sent.as_str()],
-            _ if row.syntax == AttributeSyntax::Oauth(OauthSyntax::PublicKey) => keys(&sent),
-            _ => sent.lines().collect(),
-        };
-        let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
-        let values = lines.map(|line| {
-            if row.syntax == AttributeSyntax::Time {
-                row.syntax.parse(&zone.picker_to_value(line))
-            } else {
-                row.syntax.parse(line)
-            }
-        });
-        let action = match values.collect::<Result<Vec<_>, _>>() {
+        let action = match parse_values(row, &zone, &sent) {
             Ok(values) if values.is_empty() => EditAction::Clear,
             Ok(values) => EditAction::Replace(values),
-            Err(why) => {
-                errors.insert(row.number, sentence(&why.to_string()));
+            Err(InvalidInput(why)) => {
+                errors.insert(row.number, why);
                 continue;
             }
         };
@@ -462,6 +462,29 @@ pub(crate) fn edits(
     } else {
         Err(errors)
     })
+}
+
+/// Splits the text of a form field into values, and parses them. Blank ones are skipped.
+fn parse_values(
+    row: &SchemaAttribute,
+    zone: &VisitorTimeZone,
+    text: &str,
+) -> Result<Vec<AttributeValue>, InvalidInput> {
+    let lines: Vec<&str> = match row.values_max {
+        1 => vec![text],
+        _ if row.syntax == AttributeSyntax::Oauth(OauthSyntax::PublicKey) => keys(text),
+        _ => text.lines().collect(),
+    };
+    let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
+    let values = lines.map(|line| {
+        if row.syntax == AttributeSyntax::Time {
+            row.syntax.parse(&zone.picker_to_value(line))
+        } else {
+            row.syntax.parse(line)
+        }
+    });
+    let values = values.collect::<Result<Vec<_>, _>>();
+    values.map_err(|why| InvalidInput(sentence(&why.to_string())))
 }
 
 /// Splits the text of a field for public keys. A pasted PEM block is one key, and so is each line

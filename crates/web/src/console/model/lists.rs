@@ -29,6 +29,7 @@ use crate::{
 /// Maximum number of accounts, groups or deleted objects on a page of the web console.
 pub(crate) const PAGE: usize = 40;
 
+/// Shows one page of a list, with the filters and the order that the URL gives.
 pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
     let query = ListQuery::parse(&visit.query, kind);
     let language = visit.language;
@@ -46,12 +47,13 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
             let mut table = table(visit, &reader, &query, &columns, &found.objects)?;
             let skipped = visit.query.get("skipped").parse::<u32>().unwrap_or(0) as usize;
             let after = after.as_ref();
-            add_continuation(language, &mut table, &query, after, skipped, &found);
+            add_page_links(language, &mut table, &query, after, skipped, &found);
             // `total` counts the whole list, so it says nothing about a filtered one.
             let total = if query.has_conditions() { None } else { total };
             table.range = range(language, skipped, &found, total);
             table
         }
+        // The filter names a group that does not exist.
         None => HtmlTable::new(&[], language.text("desk-no-such-group"), []),
     };
     let mut page = Page::translated(language, kind.title());
@@ -144,6 +146,7 @@ fn table(
     objects: &[DirectoryObject],
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
+    // With a selection, each row begins with a checkbox. With menus, it ends with a menu.
     let has_selection =
         !query.lists_groups() && visit.has(Role::UserManager) && !objects.is_empty();
     let has_menus = has_selection && query.kind == ListKind::Users;
@@ -176,8 +179,8 @@ fn table(
         language.text("desk-no-account-found")
     };
     let mut table = HtmlTable::new(&head, empty, rows);
-    // Each sortable heading links to the list in its order, or in reverse if it is sorted so
-    // already.
+    // A sortable heading links to the list sorted by its column. If the list is sorted by that
+    // column already, the link reverses the order.
     let first_column = if has_selection { 1 } else { 0 };
     for (heading, column) in table.head.iter_mut().skip(first_column).zip(columns) {
         let is_sorted = query.sorted_by() == Some(*column);
@@ -216,27 +219,30 @@ fn menu(visit: &Visit, user: &DirectoryObject) -> HtmlTableCell {
     }
 }
 
-/// Describes the positions of a page's rows. `total` is the size of the list, if it was counted.
+/// Says which rows a page shows, such as 41 to 80 of 200. `None` for an empty page. `total` is the
+/// size of the list, if it was counted.
 fn range(
     language: Language,
     skipped: usize,
     found: &ListPage,
     total: Option<u64>,
 ) -> Option<String> {
+    if found.objects.is_empty() {
+        return None;
+    }
     let last = skipped + found.objects.len();
     let range = format!("{}\u{2013}{last}", skipped + 1);
     let is_last_page = found.next.is_none() && !found.is_unfinished;
     // On the last page, the total is known even if it was not counted.
-    let text = match total.or(is_last_page.then_some(last as u64)) {
+    Some(match total.or(is_last_page.then_some(last as u64)) {
         Some(total) => language.plural("desk-range", total, &[("range", &range)]),
         None => range,
-    };
-    (!found.objects.is_empty()).then_some(text)
+    })
 }
 
 /// Adds the links to other pages, and the notice of a search that ran out of time. `after` is the
 /// position after which this page begins, and `skipped` the number of rows on earlier pages.
-fn add_continuation(
+fn add_page_links(
     language: Language,
     table: &mut HtmlTable,
     query: &ListQuery,
@@ -263,6 +269,7 @@ fn add_continuation(
         .as_ref()
         .map(|next| PageLink::new(name, url(query, Some(next), skipped + found.objects.len())));
     if found.is_unfinished {
+        // The notice links to this same page, searched without a time limit.
         let complete = ListQuery {
             is_complete: true,
             ..query.clone()

@@ -56,9 +56,9 @@ fn success_message(language: Language, keyword: &str) -> &'static str {
     }
 }
 
-/// Creates the page of an object: that of an app or the visitor's profile if the request's path
-/// says so, and otherwise that of an account or group. With `submitted`, a rejected form, it is the
-/// page that has that form.
+/// Creates the page of an object. The request's path decides whether that is an app's page or the
+/// visitor's profile. Any other account or group gets its own page, or its *Edit* page if there is
+/// a rejected form, `submitted`, to show again.
 pub(crate) async fn page(
     visit: &Visit,
     selector: &ObjectSelector,
@@ -81,7 +81,7 @@ pub(crate) async fn page(
     }
 }
 
-/// Shows a form's error on the page of its object.
+/// Returns the reply of a form that succeeded, or else the object's page with the form's error.
 pub(crate) async fn after_form(
     visit: &Visit,
     selector: &ObjectSelector,
@@ -204,12 +204,14 @@ pub(crate) async fn change(
 ) -> Result<Reply, ServiceError> {
     let reader = visit.reader().await?;
     let object = subject::get(&reader, selector)?;
+    // The pages of apps are not translated.
     let language = if is_app_page(visit) {
         Language::ENGLISH
     } else {
         visit.language
     };
     let edits = fields::edits(&reader, Some(&object), object.kind, &visit.form)?;
+    // What a page needs to show the entered values again, after an error or a dry run.
     let submitted = || RejectedForm {
         language,
         form: &visit.form,
@@ -234,8 +236,9 @@ pub(crate) async fn change(
         return Ok(Reply::To(path_here(visit, selector).into()));
     }
     let mut warnings = Vec::new();
-    // Check the edits of an app as the command line would, or only show them in a dry run. The form
-    // of a service account can make it an app, so it is checked too.
+    // Check the edits of an app as the command line would. The check returns a plan: a dry run
+    // shows it and saves nothing, and otherwise only its warnings are kept. The form of a service
+    // account can make it an app, so it is checked too.
     let may_become_app = object.kind == ObjectKind::Service && !is_oauth_client(&object);
     if is_app_page(visit) || may_become_app {
         match apps::plan::check_edits(visit, &object, &edits).await {
@@ -244,7 +247,8 @@ pub(crate) async fn change(
                 apps::plan::show(visit, &plan, &mut page).await;
                 return Ok(Reply::Page(page));
             }
-            Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
+            Ok(Some(plan)) => warnings.extend(plan.warnings),
+            Ok(None) => {}
             Err(error) => {
                 let (status, text) = problem::plan_failure(&error)?;
                 let page = page(visit, selector, Some(submitted())).await?;
@@ -270,6 +274,7 @@ pub(crate) async fn change(
             return Ok(page.error(problem::status(&error), text).into());
         }
     };
+    // A redirect would lose the warnings, so respond with the page itself.
     if !warnings.is_empty() {
         let page = page(visit, selector, None).await?;
         let page = page.with_success(success_message(language, "saved"));
@@ -323,6 +328,7 @@ pub(crate) async fn set_password(
 const EFFECTS_MAX: u32 = 1_000;
 
 /// Creates the page that shows who would lose what access by a deletion, above the delete button.
+/// The button sends its form to `to`.
 pub(crate) async fn deletion_page(
     visit: &Visit,
     selector: &ObjectSelector,
@@ -358,9 +364,11 @@ pub(crate) async fn delete(
 ) -> Result<Reply, ServiceError> {
     let object = visit.reader().await?.find(selector)?;
     visit.delete(selector.clone(), version(visit)).await?;
-    let list = match object.as_ref().and_then(ListKind::for_object) {
-        _ if is_app_page(visit) => Url::AllApps,
-        kind => kind.unwrap_or_default().url(),
+    let list = if is_app_page(visit) {
+        Url::AllApps
+    } else {
+        let kind = object.as_ref().and_then(ListKind::for_object);
+        kind.unwrap_or(ListKind::Users).url()
     };
     Ok(Reply::To(list.done("deleted")))
 }
@@ -376,25 +384,18 @@ async fn new_page(
     kind: ObjectKind,
     errors: FormFieldErrors,
 ) -> Result<Page, ServiceError> {
-    let is_group = kind == ObjectKind::Group;
     let reader = visit.reader().await?;
+    // Users and service accounts share one URL, and a parameter tells them apart.
+    let is_group = kind == ObjectKind::Group;
     let is_service = !is_group && visit.parameter("kind") == "service";
-    let (title, to, names): (_, _, &[&str]) = if is_group {
-        ("New group", Url::NewGroup, &["group_name", "description"])
+    let (title, attributes): (_, &[&str]) = if is_group {
+        ("New group", &["group_name", "description"])
     } else if is_service {
-        (
-            "New service account",
-            Url::NewAccount,
-            &["login_name", "description"],
-        )
+        ("New service account", &["login_name", "description"])
     } else {
-        (
-            "New user",
-            Url::NewAccount,
-            &["login_name", "real_name", "mail"],
-        )
+        ("New user", &["login_name", "real_name", "mail"])
     };
-    let rows = names
+    let rows = attributes
         .iter()
         .filter_map(|name| reader.schema().by_name(name).ok());
     let mut fields: Vec<_> = rows
@@ -437,6 +438,11 @@ async fn new_page(
             ..HtmlFormField::lines("groups", "Groups", visit.form.get("groups"))
         });
     }
+    let to = if is_group {
+        Url::NewGroup
+    } else {
+        Url::NewAccount
+    };
     let mut form = PageForm::new(to, "Create").fields(fields);
     if is_service {
         form = form.hidden("kind", "service");
@@ -461,8 +467,7 @@ pub(crate) async fn create(visit: &Visit, kind: ObjectKind) -> Result<Reply, Ser
         }
     };
     // The form of a group names its members, and that of an account names its groups.
-    let mut members = Vec::new();
-    let mut groups = Vec::new();
+    let mut related = Vec::new();
     let names = visit.form.get(if is_group { "members" } else { "groups" });
     for name in names.lines().filter(|name| !name.trim().is_empty()) {
         let found = if is_group {
@@ -471,8 +476,7 @@ pub(crate) async fn create(visit: &Visit, kind: ObjectKind) -> Result<Reply, Ser
             memberships::find_changeable_group(visit, &reader, name).await?
         };
         match found {
-            Ok(member) if is_group => members.push(member),
-            Ok(group) => groups.push(group),
+            Ok(object) => related.push(object),
             Err((status, why)) => {
                 drop(reader);
                 let text = format!("{why} Nothing was created.");
@@ -481,6 +485,11 @@ pub(crate) async fn create(visit: &Visit, kind: ObjectKind) -> Result<Reply, Ser
         }
     }
     drop(reader);
+    let (members, groups) = if is_group {
+        (related, Vec::new())
+    } else {
+        (Vec::new(), related)
+    };
     let password = match visit.form.get("new-password") {
         "" => None,
         _ => match new_password::parse(Language::ENGLISH, &visit.form) {
@@ -504,7 +513,8 @@ pub(crate) async fn create(visit: &Visit, kind: ObjectKind) -> Result<Reply, Ser
             return reject_creation(visit, kind, status, problem::text(&error)).await;
         }
     };
-    // The object exists from here on, so later errors are shown on its own page.
+    // The object exists from here on, so later errors are shown on its own page. Only the form of
+    // an account offers groups to join and an invitation, so `account` is not used for a group.
     let account = ObjectSelector::AccountId(id);
     for group in groups {
         let join = ChangeRequest::adding_member(group, account.clone());

@@ -1,5 +1,8 @@
 //! The list *Needs attention*: failed checks of `quorid doctor`, offboarding tasks, stuck
-//! provisioning, requests and invitations.
+//! provisioning, requests and invitations. Each entry is a `Step`.
+//!
+//! A check with the status `Todo` is a setup step that is still open. Those are listed separately,
+//! under *Finish setup*.
 
 use quorid_directory::{Role, provisioning::Pause};
 use quorid_frontend::{
@@ -51,17 +54,20 @@ pub(super) async fn sections(
         section = section.lead(language.text("desk-no-attention"));
     }
     let steps: Vec<_> = with_status(Status::Todo, Tone::Plain).collect();
+    if steps.is_empty() {
+        return Ok((section, None));
+    }
     let passed = checks.iter().filter(|check| check.status == Status::Ok);
     let lead = format!(
         "{} of {} checks pass. Warnings and failures are listed under Needs attention.",
         passed.count(),
         checks.len()
     );
-    let setup = (!steps.is_empty()).then(|| PageSection {
+    let setup = PageSection {
         steps,
         ..PageSection::new("Finish setup").lead(lead)
-    });
-    Ok((section, setup))
+    };
+    Ok((section, Some(setup)))
 }
 
 /// The open tasks that the visitor may complete.
@@ -88,9 +94,9 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
             tone: Tone::Warning,
         });
     }
-    let invitation_step = |text, count, tone| Step {
+    let invitation_step = |message_id, count, tone| Step {
         title: language.text("desk-invitations").to_owned(),
-        text: language.plural(text, count, &[]),
+        text: language.plural(message_id, count, &[]),
         fix: None,
         action: PageLink::new(language.text("desk-show-invitations"), Url::Invitations),
         tone,
@@ -108,8 +114,8 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
     Ok(steps)
 }
 
-/// The SCIM targets and webhooks that are not receiving changes, except those that an admin has
-/// paused or disabled.
+/// The SCIM targets and webhooks that are not receiving changes or have failed objects, except
+/// those that an admin has paused or disabled.
 fn stuck_provisioning(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
     let mut statuses = visit.service().deliveries().statuses()?;
     statuses.retain(|status| match status.state {
@@ -157,6 +163,7 @@ fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
         }
         Topic::Backups => PageLink::new("Set up backups", Url::Backups),
         Topic::Sources => PageLink::new("Show sources", Url::Sources),
+        // The open setup step is that no admin has an email address.
         Topic::Email if is_setup => PageLink::new("Show users", Url::Accounts),
         Topic::Email => PageLink::new("Set up email", Url::Email),
         Topic::Organization => PageLink::new("Set the name", Url::Appearance),

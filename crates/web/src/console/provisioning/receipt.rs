@@ -2,8 +2,9 @@
 //! is left to do manually.
 //!
 //! The status is a list of lines: one for each provisioning target, and one for each manual task.
-//! Once the user has left (is disabled, expired or deleted), a line that its app has not confirmed
-//! can be marked as done. `Confirmation::tick` records who did so.
+//! The type of a line is `Confirmation`, whether or not the app has confirmed. Once the user has
+//! left (is disabled, expired or deleted), an unconfirmed line can be marked as done.
+//! `Confirmation::tick` records who did so.
 
 use std::time::Duration;
 
@@ -81,17 +82,21 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
         .await?
         .name_of(ObjectKind::User, &account)?
         .is_some();
+    // A form that succeeds ends in a redirect. A GET request or a failure gets the page below.
     let mut failure = None;
     if let Ok(action) = visit.form.get(ACTION).parse::<Action>() {
         if action == Action::Ask {
+            // With `asks_anew`, reading the status queries the SCIM targets again. The page after
+            // the redirect waits for their answers.
             let asks_anew = true;
             deliveries
                 .deprovisioning_status(&visit.caller, &selector, Duration::ZERO, asks_anew)
                 .await?;
         } else if let Ok(app) = visit.form.get("app").parse() {
             let line = (&selector, &ObjectSelector::AccountId(app));
+            let is_done = action == Action::Tick;
             failure = deliveries
-                .mark_done(&visit.caller, line, action == Action::Tick, None)
+                .mark_done(&visit.caller, line, is_done, None)
                 .await
                 .err();
         }
@@ -121,10 +126,11 @@ async fn read_status(
 ) -> Result<DeprovisioningStatus, ServiceError> {
     let wait = visit.query.find("done").map_or(Duration::ZERO, |_| WAIT);
     let selector = ObjectSelector::AccountId(account);
+    let asks_anew = false;
     Ok(visit
         .service()
         .deliveries()
-        .deprovisioning_status(&visit.caller, &selector, wait, false)
+        .deprovisioning_status(&visit.caller, &selector, wait, asks_anew)
         .await?
         .value)
 }
@@ -170,6 +176,7 @@ fn row(visit: &Visit, app: &str, line: &Confirmation) -> Vec<HtmlTableCell> {
     let obstacle = line.answer.obstacle().unwrap_or_default().to_owned();
     let (badge, details) = match (&line.answer, &line.tick) {
         (Answer::Confirmed(remark), _) => (Tone::Good.badge("confirmed"), remark.clone()),
+        // With `is_task`, somebody must check the app manually, and the arms below apply.
         (Answer::NoAccountFound { remark, is_task }, _) if !is_task => {
             (Tone::Plain.badge("no account found"), remark.clone())
         }

@@ -33,9 +33,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         .await?;
     // An app is connected if it has an active OAuth grant from the visitor.
     let connected = service.sso().connected_apps(caller).await?;
-    let has_apps = !assigned_apps.is_empty() || !connected.is_empty();
-    let mut tile_section = tiles(visit, assigned_apps);
+    // `done` names the action that redirected here.
     let done = visit.query.get("done");
+    // After the visitor has revoked the last app's access, still show the now empty table.
+    let shows_connected = !assigned_apps.is_empty() || !connected.is_empty() || done == "ended";
+    let mut tile_section = tiles(visit, assigned_apps);
     let mut page = Page::translated(language, "home-title");
     match done {
         "welcome" => {
@@ -57,8 +59,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     page.sections.extend(requests::apps_section(visit).await?);
     page.sections.extend(recovery::warning(visit)?);
     page.sections.extend(passkey_offer(visit)?);
-    // After the visitor has revoked the last app's access, still show the now empty table.
-    if has_apps || done == "ended" {
+    if shows_connected {
         let head = [
             "home-app",
             "home-access",
@@ -136,28 +137,29 @@ fn connected_app_row(
 ) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let name = &app.registration.name;
     let language = visit.language;
-    let scopes: Vec<_> = grants
+    // Each grant has its scopes separated by spaces. Parsing them together gives their union.
+    let granted: Vec<_> = grants
         .iter()
-        .map(|grant| grant.grant.scopes.as_str())
+        .map(|active| active.grant.scopes.as_str())
         .collect();
-    let scope_lines = OauthScopeSet::parse(&scopes.join(" ")).iter();
+    let scope_lines = OauthScopeSet::parse(&granted.join(" ")).iter();
     let scope_lines = scope_lines.map(|scope| scopes::describe(language, scope).to_owned());
-    let first_login = grants.iter().map(|grant| grant.grant.logged_in).min();
-    let end = ButtonForm::new(Url::OwnApps, language.text("home-end-access"))
+    let first_login = grants.iter().map(|active| active.grant.logged_in).min();
+    let revoke = ButtonForm::new(Url::OwnApps, language.text("home-end-access"))
         .about(language.format("home-end-access-of", &[("app", name)]))
         .hidden("app", app.id);
-    let mut lines = vec![name.clone(), app.address.clone()];
-    lines.retain(|line| !line.is_empty());
+    let mut name_and_url = vec![name.clone(), app.address.clone()];
+    name_and_url.retain(|line| !line.is_empty());
     Ok(vec![
         HtmlTableCell {
             to: non_empty(&app.address),
-            ..HtmlTableCell::lines(lines)
+            ..HtmlTableCell::lines(name_and_url)
         },
         HtmlTableCell::lines(scope_lines.chain(describe_apis(visit, grants)?).collect()),
         HtmlTableCell::text(
             first_login.map_or_else(String::new, |time| visit.translated_time(time)),
         ),
-        HtmlTableCell::button(Some(end)),
+        HtmlTableCell::button(Some(revoke)),
     ])
 }
 
@@ -188,9 +190,9 @@ fn describe_apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<Strin
 pub(crate) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
     let service = visit.service();
     let caller = &visit.caller;
-    let app = visit.form.get("app").parse::<ObjectId>().ok();
+    let app_id = visit.form.get("app").parse::<ObjectId>().ok();
     let connected = service.sso().connected_apps(caller).await?.into_iter();
-    for (_, grants) in connected.filter(|(connected, _)| Some(connected.id) == app) {
+    for (_, grants) in connected.filter(|(app, _)| Some(app.id) == app_id) {
         for active in grants {
             let token = TokenSelector::Id(active.token.id);
             service.tokens().revoke(caller, token, None).await?;

@@ -12,6 +12,7 @@ use crate::{
     url::Url,
 };
 
+/// The query parameters of the filters, which links to further results keep.
 const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
 
 /// Value of a parameter, its label, and the condition that it stands for.
@@ -58,6 +59,7 @@ fn has_kind(record: &HistoryRecord, kind: ObjectKind) -> bool {
     record.object().is_some_and(|change| change.kind == kind)
 }
 
+/// The conditions that a change must meet. One that is empty or `None` matches every change.
 pub(super) struct Filter {
     /// Part of the object's name, in lower case.
     object: String,
@@ -67,6 +69,7 @@ pub(super) struct Filter {
     account: Option<ChangeAuthor>,
     kind: Option<fn(&HistoryRecord) -> bool>,
     change: Option<fn(&ChangeRecord) -> bool>,
+    /// The history search applies this one itself, so `matches` ignores it.
     pub(super) before: Option<Time>,
 }
 
@@ -87,12 +90,11 @@ impl Filter {
     pub(super) fn matches(&self, record: &HistoryRecord) -> bool {
         let object = record.object();
         let has_name = |record: &ChangeRecord| record.name.to_lowercase().contains(&self.object);
-        // A filter that is empty or `None` matches every record.
+        let has_change = |is_change: fn(&ChangeRecord) -> bool| object.is_some_and(is_change);
+        // A change of the whole directory has no object, so a filter by change or name drops it.
         (self.author.is_empty() || self.matches_author(record.stamp()))
             && self.kind.is_none_or(|is_kind| is_kind(record))
-            && self
-                .change
-                .is_none_or(|is_change| object.is_some_and(is_change))
+            && self.change.is_none_or(has_change)
             && (self.object.is_empty() || object.is_some_and(has_name))
     }
 
@@ -120,6 +122,7 @@ pub(super) fn form(visit: &Visit) -> PageForm {
         .field(field("before", "Before").with_input(FormInputType::DateTime))
 }
 
+/// Creates the drop-down list for a filter.
 fn selection<T>(choices: &[Choice<T>]) -> FormInputType {
     let labels = choices.iter().map(|(value, label, _)| (*value, *label));
     FormInputType::choice([("", "any")].into_iter().chain(labels))

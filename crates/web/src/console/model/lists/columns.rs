@@ -64,16 +64,16 @@ impl ListColumn {
         kind: ListKind,
     ) -> Result<Vec<Self>, ServiceError> {
         if kind == ListKind::Groups {
-            // Only the staff sees members and apps, which are the two columns that are not
-            // sortable.
-            let is_visible = |column: &Self| visit.is_staff() || column.is_sortable();
+            let is_visible =
+                |column: &Self| visit.is_staff() || !matches!(column, Self::Members | Self::Apps);
             return Ok(Self::GROUP_COLUMNS.into_iter().filter(is_visible).collect());
         }
-        let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role));
+        let has_any_role = Role::ALL.into_iter().any(|role| visit.has(role));
+        // `shows_of_users` tells whether the visitor may see an attribute of all users.
         let is_visible = |column: &Self| match (column, column.attribute()) {
             (Self::FullName | Self::Department | Self::Mfa, _) if kind != ListKind::Users => false,
             (_, Some(attribute)) => reader.shows_of_users(attribute),
-            (Self::LastLogin, _) => shows_logins,
+            (Self::LastLogin, _) => has_any_role,
             (Self::State, _) => reader.shows_of_users(DISABLED),
             (Self::Mfa, _) => reader.shows_of_users(SECOND_FACTORS),
             _ => true,
@@ -124,6 +124,7 @@ impl ListColumn {
         }
     }
 
+    /// The attribute whose values the column lists. `None` for names and for computed columns.
     fn attribute(self) -> Option<AttributeNumber> {
         match self {
             Self::FullName => Some(REAL_NAME),
@@ -160,7 +161,8 @@ impl ListColumn {
         })
     }
 
-    /// The English texts of an object's cell in this column.
+    /// The texts of an object's cell in this column. The first is also the sort key, so they are in
+    /// English; `cell` translates those that need it.
     fn lines(self, reader: &Reader, object: &DirectoryObject) -> Result<Vec<String>, ServiceError> {
         Ok(match (self, self.attribute()) {
             (_, Some(attribute)) => {
@@ -187,23 +189,8 @@ impl ListColumn {
                 let more = if step.next.is_some() { "+" } else { "" };
                 vec![format!("{}{more}", step.members.len())]
             }
-            (Self::Apps, _) => {
-                let mut names = Vec::new();
-                for value in object.values(OPENS_APP) {
-                    if names.len() >= VALUES_MAX {
-                        break;
-                    }
-                    let app = value.to_string().parse().ok();
-                    let app = app.map(|id| reader.object(&id)).transpose()?.flatten();
-                    names.extend(app.map(|app| apps::display_name(&app).to_owned()));
-                }
-                let more = if object.values(OPENS_APP).len() > VALUES_MAX {
-                    ", \u{2026}"
-                } else {
-                    ""
-                };
-                non_empty(names.join(", ") + more).into_iter().collect()
-            }
+            (Self::Apps, _) => non_empty(app_names(reader, object)?).into_iter().collect(),
+            // `Username` and `GroupName`
             _ => vec![object.name().to_owned()],
         })
     }
@@ -225,15 +212,38 @@ impl ListColumn {
             None if self == Self::LastLogin => String::new(),
             None => char::MAX.to_string(),
         };
-        // Separate with two spaces, which sort before any longer value with the same prefix.
+        // The name breaks ties. With two spaces before it, `Ann` sorts before `Ann Lee` whatever
+        // the names are.
         key.extend(["  ", object.name()]);
         if key.is_ascii() {
             key.make_ascii_lowercase();
             return Ok(key);
         }
+        // Decomposition splits a letter from its accents, which are then dropped.
         let letters = key.nfkd().filter(|c| !is_combining_mark(*c));
         Ok(letters.flat_map(char::to_lowercase).collect())
     }
+}
+
+/// Lists the first apps to which a group gives access, on one line.
+fn app_names(reader: &Reader, group: &DirectoryObject) -> Result<String, ServiceError> {
+    let ids = group.values(OPENS_APP);
+    let mut names = Vec::new();
+    for value in ids {
+        if names.len() >= VALUES_MAX {
+            break;
+        }
+        if let Ok(id) = value.to_string().parse()
+            && let Some(app) = reader.object(&id)?
+        {
+            names.push(apps::display_name(&app).to_owned());
+        }
+    }
+    let mut line = names.join(", ");
+    if ids.len() > VALUES_MAX {
+        line += ", \u{2026}";
+    }
+    Ok(line)
 }
 
 /// Whether an account can log in, and if not, why.

@@ -130,7 +130,7 @@ impl ListQuery {
         sort.into_iter().chain(order).collect()
     }
 
-    /// The parameters of the list in the form of a URL, followed by `more`.
+    /// Encodes the parameters of the list, followed by `more`, as a query string.
     pub(super) fn encode(&self, more: &[(&str, &str)]) -> String {
         let filters = [
             ("q", self.text.as_str()),
@@ -151,7 +151,8 @@ impl ListQuery {
         self.kind.url().with_query(self.encode(more))
     }
 
-    /// The indexable conditions of the list. `None` if there is no group of the given name.
+    /// The conditions of the list as a search filter, except those that `accepts` checks. `None` if
+    /// `self.group` names a group that does not exist.
     pub(super) fn filter(&self, reader: &Reader) -> Result<Option<SearchFilter>, ServiceError> {
         let kinds = if self.includes_all_accounts {
             ObjectKind::ACCOUNTS
@@ -159,27 +160,7 @@ impl ListQuery {
             self.kind.object_kinds()
         };
         let mut filter = vec![SearchFilter::Kinds(kinds)];
-        // Each word of the text must match at least one of the `SEARCHED` attributes.
-        for word in WildcardTextPattern::search_words(&self.text) {
-            let rows = SEARCHED
-                .iter()
-                .filter_map(|name| reader.schema().by_name(name).ok());
-            let rows = rows.filter(|row| row.kinds.iter().any(|kind| kinds.contains(kind)));
-            let alternatives = rows.map(|row| {
-                let like = SearchFilter::Like {
-                    attribute: row.number,
-                    like: word.clone(),
-                };
-                if kinds != ObjectKind::USERS || reader.shows_of_users(row.number) {
-                    return like;
-                }
-                // A hidden attribute can match only the visitor's own account. Stating this lets
-                // the search use the index.
-                let own = SearchFilter::Ids(reader.own_id().into_iter().collect());
-                SearchFilter::And(vec![own, like])
-            });
-            filter.push(SearchFilter::Or(alternatives.collect()));
-        }
+        filter.extend(self.word_filters(reader, kinds));
         if !self.group.is_empty() {
             let Some(group) = find_group(reader, &self.group)? else {
                 return Ok(None);
@@ -200,6 +181,33 @@ impl ListQuery {
             .find(|(value, ..)| *value == self.last_login);
         filter.extend(last_login.map(|(.., condition)| condition.filter(reader.now())));
         Ok(Some(SearchFilter::And(filter)))
+    }
+
+    /// Returns a filter for each word of the text, which one of the `SEARCHED` attributes must
+    /// match.
+    fn word_filters(&self, reader: &Reader, kinds: &[ObjectKind]) -> Vec<SearchFilter> {
+        let mut filters = Vec::new();
+        for word in WildcardTextPattern::search_words(&self.text) {
+            let attributes = SEARCHED
+                .iter()
+                .filter_map(|name| reader.schema().by_name(name).ok())
+                .filter(|attribute| attribute.kinds.iter().any(|kind| kinds.contains(kind)));
+            let alternatives = attributes.map(|attribute| {
+                let like = SearchFilter::Like {
+                    attribute: attribute.number,
+                    like: word.clone(),
+                };
+                if kinds == ObjectKind::USERS && !reader.shows_of_users(attribute.number) {
+                    // The visitor may not see this attribute of other users, so only their own
+                    // account can match. Stating this lets the search use the index.
+                    let own = SearchFilter::Ids(reader.own_id().into_iter().collect());
+                    return SearchFilter::And(vec![own, like]);
+                }
+                like
+            });
+            filters.push(SearchFilter::Or(alternatives.collect()));
+        }
+        filters
     }
 
     /// Checks the conditions that no search filter expresses: an account's type and state.

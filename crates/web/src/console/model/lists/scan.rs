@@ -31,8 +31,8 @@ pub(crate) struct ListPage {
     pub(crate) is_unfinished: bool,
 }
 
-/// Position in a list: the sort key and the id of an object. An unsorted list is in the order of
-/// ids.
+/// Position in a list: the sort key and the id of an object. A list that is not sorted by a
+/// column has an empty key, and continues in the order of ids.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ListPosition {
     pub(super) key: String,
@@ -84,15 +84,16 @@ pub(super) async fn find(
     after: Option<ListPosition>,
     limit: usize,
 ) -> Result<ListPage, ServiceError> {
-    // Only an unsorted list is in the order of ids, so only its search can resume at an id.
+    // A search returns objects in the order of their ids. It can resume at the id of `after` only
+    // if the list has that order too, and not that of a column.
     let after_id = match &after {
         Some(position) if query.sorted_by().is_none() => Some(position.id),
         Some(_) | None => None,
     };
     let search = reader.search(filter, after_id).await?;
-    // If the search has to pass over all accounts anyway, follow the username index, which can stop
-    // at a full page. Service accounts are few among the usernames, so the search index finds them
-    // sooner.
+    // A list in the order of usernames can follow their index, and stop at a full page. That pays
+    // only if no other index narrows the search (`is_scan`). The index is read only forwards, and
+    // service accounts are so few among the usernames that the search index finds them sooner.
     let follows_usernames =
         search.is_scan() && !query.is_descending && query.kind != ListKind::ServiceAccounts;
     let scan = ListScan {
@@ -115,6 +116,7 @@ struct ListScan<'a> {
     query: &'a ListQuery,
     search: RunningDirectorySearch,
     limit: usize,
+    /// `None` for a complete search.
     deadline: Option<Instant>,
 }
 
@@ -129,7 +131,7 @@ impl ListScan<'_> {
     }
 
     /// Lists the objects whose names begin with the text, and then the other matches in the order
-    /// of their ids. The search index finds them, so the page is always complete.
+    /// of their ids. The search index finds them quickly, so the deadline does not apply.
     async fn by_relevance(mut self, is_first_page: bool) -> Result<ListPage, ServiceError> {
         let mut objects = Vec::new();
         for (attribute, prefix) in self.prefixes() {
@@ -138,7 +140,8 @@ impl ListScan<'_> {
                 .find_by_prefix(&self.search, attribute, &prefix, self.limit)?;
             self.add_new(&mut objects, found);
         }
-        // The scan finds these objects again, but only the first page shows them.
+        // Only the first page shows the prefix matches. Every page needs their ids, to skip them
+        // when the search below finds them again.
         let by_prefix: Vec<_> = objects.iter().map(|object| object.id).collect();
         if !is_first_page {
             objects.clear();
@@ -151,8 +154,8 @@ impl ListScan<'_> {
             found.retain(|object| !by_prefix.contains(&object.id));
             self.add_new(&mut objects, found);
         }
-        // If prefix matches have filled the page, the scan has not started, so the next page starts
-        // it from the first id.
+        // If prefix matches have filled the page, the search has not started, so the next page
+        // starts it from the first id.
         let next = (!self.search.has_ended()).then(|| ListPosition {
             key: String::new(),
             id: self.search.after().unwrap_or(FIRST_ID),
@@ -195,6 +198,7 @@ impl ListScan<'_> {
     /// Follows the index of usernames, and stops when the page is full.
     async fn by_username(mut self, after: Option<ListPosition>) -> Result<ListPage, ServiceError> {
         let mut objects = Vec::new();
+        // `next_by_username` advances this to the last username that it has examined.
         let mut last_examined = after.map(|cursor| cursor.key).unwrap_or_default();
         // Read beyond `limit`, to tell whether there is a next page.
         while objects.len() <= self.limit && self.should_continue() {
@@ -251,14 +255,13 @@ impl ListScan<'_> {
                 let is_after_cursor = after
                     .as_ref()
                     .is_none_or(|after| compare(&position, after) == Ordering::Greater);
-                let index =
+                let rank =
                     best.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
-                if is_after_cursor
-                    && index <= self.limit
-                    && self.query.accepts(self.reader, &object)
-                {
+                let is_among_best = rank <= self.limit;
+                if is_after_cursor && is_among_best && self.query.accepts(self.reader, &object) {
+                    // If `best` is full, its last object makes room.
                     best.truncate(self.limit);
-                    best.insert(index, (position, object));
+                    best.insert(rank, (position, object));
                 }
             }
         }

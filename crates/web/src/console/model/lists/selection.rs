@@ -138,37 +138,34 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
     } else {
         selected(&reader, kind, form)?
     };
-    let group = match find_group(&reader, form.get("to-group"))? {
-        Some(group) if action == SelectionAction::AddToGroup => Some(group),
-        Some(_) | None => None,
-    };
-    let obstacle = match accounts.len() {
-        0 => Some("no user is selected"),
-        count if count > ACCOUNTS_MAX => {
-            Some("more than 1,000 users match; narrow the filters, or use the command line")
-        }
-        _ if action == SelectionAction::AddToGroup && group.is_none() => {
-            Some("enter the name of an existing group")
-        }
-        _ => None,
-    };
-    if let Some(why) = obstacle {
+    let is_for_group = action == SelectionAction::AddToGroup;
+    let named_group = find_group(&reader, form.get("to-group"))?;
+    let group = if is_for_group { named_group } else { None };
+    if accounts.is_empty() {
+        return reject(page, "no user is selected");
+    }
+    if accounts.len() > ACCOUNTS_MAX {
+        let why = "more than 1,000 users match; narrow the filters, or use the command line";
         return reject(page, why);
+    }
+    if is_for_group && group.is_none() {
+        return reject(page, "enter the name of an existing group");
     }
     if action == SelectionAction::Export {
         let records = export(&reader, &accounts).await?;
         return Ok(Reply::csv("accounts.csv", records));
     }
     drop(reader);
-    // Ask for confirmation. The action is only drafted, to show its effects on access.
-    if (is_all || action.is_destructive()) && form.find("confirmed").is_none() {
-        let (skipped, accounts): (Vec<_>, Vec<_>) = accounts
+    let needs_confirmation = is_all || action.is_destructive();
+    if needs_confirmation && form.find("confirmed").is_none() {
+        let (own_account, accounts): (Vec<_>, Vec<_>) = accounts
             .into_iter()
             .partition(|account| would_lock_out(visit, action, account));
         if accounts.is_empty() {
             let why = "only your own account is selected; make this change on your account's page";
             return reject(page, why);
         }
+        // Collect the changes in a draft without making them, to show their effects on access.
         let client = visit.client();
         let draft = Draft::default();
         let drafted =
@@ -178,7 +175,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
             effects.items.extend(review::lost_owners(visit, &accounts)?);
         }
         let mut confirmation = confirmation(form, &query, action, &accounts);
-        if !skipped.is_empty() {
+        if !own_account.is_empty() {
             confirmation = confirmation.fact("Skipped", "Your own account");
         }
         return Ok(Reply::Page(page.section(effects).section(confirmation)));
@@ -250,6 +247,7 @@ fn selected(
     Ok(accounts)
 }
 
+/// Returns the accounts on all pages of a list, up to one more than the maximum.
 async fn all_matching(
     reader: &Reader,
     query: &ListQuery,
@@ -328,6 +326,7 @@ async fn draft_action(
         };
         return Ok(change_members(drafting, &group.id.to_string(), changes).await?);
     }
+    // The action is `Delete`, `Disable` or `Enable`: `act` has handled the others.
     for account in accounts {
         if action == SelectionAction::Delete {
             reports::draft_deletion(drafting, account).await?;
@@ -389,6 +388,7 @@ enum ChangeError {
     Service(ServiceError),
 }
 
+/// Deletes, disables or enables one account. No other action gets here.
 async fn change(
     visit: &Visit,
     action: SelectionAction,
@@ -401,13 +401,15 @@ async fn change(
     let result = if action == SelectionAction::Delete {
         visit.delete(target, None).await
     } else {
-        let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
+        let is_disabled = action == SelectionAction::Disable;
+        let value = AttributeValue::Text(is_disabled.to_string());
         let replace = EditAction::Replace(vec![value]);
         visit.edit(target, DISABLED, replace).await
     };
     result.map_err(ChangeError::Service)
 }
 
+/// Adds to the page how many of the `selected` accounts were changed, and lists the failures.
 fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[Failure]) -> Page {
     let text = format!(
         "{} {}.",
@@ -449,6 +451,7 @@ async fn export(
         let cells =
             attributes(reader.schema()).map(|row| fields::format_values(reader, row, account));
         let mut cells = cells.collect::<Result<Vec<_>, ServiceError>>()?;
+        // The column `KIND` is empty for a user.
         let kind = if account.kind == ObjectKind::Service {
             SERVICE
         } else {
