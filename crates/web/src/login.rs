@@ -66,7 +66,8 @@ pub(crate) struct LoginForms<'a> {
     pub(crate) app: Option<Avatar>,
     /// Whether the user must use a second factor even in a remembered browser.
     pub(crate) ignores_devices: bool,
-    /// Whether an earlier login must not count, so that a provider has to ask the user again.
+    /// Whether this is a re-authentication: an upstream identity provider must then authenticate
+    /// the user again, even if they have a session there.
     pub(crate) is_fresh: bool,
 }
 
@@ -169,17 +170,17 @@ impl<'a> LoginForms<'a> {
         let language = self.language;
         let prompt = self.web.service.factors().second_factor_prompt(verified)?;
         // Message ids of the label and the help text, if the user can enter a code.
-        let code = match (prompt.has_totp, prompt.has_recovery_codes) {
+        let code_texts = match (prompt.has_totp, prompt.has_recovery_codes) {
             (true, true) => Some(("login-code", "login-code-help")),
             (true, false) => Some(("login-code", "login-app-code-help")),
             (false, true) => Some(("login-recovery-code", "login-recovery-code-help")),
             (false, false) => None,
         };
-        let (action, submit) = match code {
+        let (action, submit) = match code_texts {
             Some(_) => (PasskeyFormAction::Confirm, "login-continue"),
             None => (PasskeyFormAction::ConfirmAlone, "script-passkey-confirm"),
         };
-        let code = code.map(|(label, help)| HtmlFormField {
+        let code_field = code_texts.map(|(label, help)| HtmlFormField {
             help: Some(language.text(help).to_owned()),
             autocomplete: Some("one-time-code"),
             is_required: true,
@@ -188,7 +189,7 @@ impl<'a> LoginForms<'a> {
         });
         let mut form = self
             .form(language.text(submit))
-            .field(code)
+            .field(code_field)
             .hidden("verified", verified);
         form.passkey = prompt.passkey.map(|passkey| (action, passkey));
         if browser.stays_logged_in {
@@ -208,11 +209,11 @@ impl<'a> LoginForms<'a> {
             .to
             .with_query(query.extend_pairs(&self.hidden).finish());
         let page = page.link(language.text("login-other-account"), first_page);
-        let lost = PageSection {
+        let lost_factor_advice = PageSection {
             class: Some("aside"),
             ..PageSection::default().lead(language.text("login-lost"))
         };
-        Ok(page.form(form).section(lost))
+        Ok(page.form(form).section(lost_factor_advice))
     }
 
     fn form(&self, submit: &'static str) -> PageForm {
@@ -237,35 +238,40 @@ impl<'a> LoginForms<'a> {
             caller.freshness = Freshness::Committed;
         }
         let caller = &caller;
-        let name = form.get("name");
-        let verified = form.get("verified");
         let browser = BrowserStateAtLogin {
             remembers_device: form.find("remember").is_some(),
             stays_logged_in: form.find(STAY).is_some(),
             ..self.browser(headers)
         };
-        let is_password_step = verified.is_empty() && form.get("passkey").is_empty();
+        let is_password_step = form.get("verified").is_empty() && form.get("passkey").is_empty();
         let outcome = if is_password_step {
-            self.check_password(caller, &browser, name, form.get("password"))
+            self.check_password(caller, &browser, form.get("name"), form.get("password"))
                 .await
         } else {
-            self.with_factor(caller, &browser, form).await
+            self.check_passkey_or_code(caller, &browser, form).await
         };
         outcome.unwrap_or_else(|error| {
-            // Show the error on the second page while `verified` is valid, and otherwise on the
-            // first.
-            let second = self.second_page(verified, &browser);
-            let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays_logged_in));
-            // The usual advice about the app's clock does not help a user who has entered a
-            // recovery code.
-            let is_wrong_recovery_code =
-                matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
-            LoginFormOutcome::Page(Box::new(if is_wrong_recovery_code {
-                page.forbidden("login-wrong-recovery-code")
-            } else {
-                with_error(page, &error)
-            }))
+            LoginFormOutcome::Page(Box::new(self.error_page(&error, &browser, form)))
         })
+    }
+
+    /// Creates the page on which the user tries again after `form` has failed: the second page
+    /// while the form's `verified` is valid, and otherwise the first.
+    fn error_page(
+        &self,
+        error: &SecondFactorError,
+        browser: &BrowserStateAtLogin,
+        form: &FormValues,
+    ) -> Page {
+        let page = self
+            .second_page(form.get("verified"), browser)
+            .unwrap_or_else(|_| self.password_page(form.get("name"), browser.stays_logged_in));
+        // The usual text for a wrong code advises to check the authenticator app's clock, which
+        // does not help a user who has entered a recovery code.
+        if matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code")) {
+            return page.forbidden("login-wrong-recovery-code");
+        }
+        with_error(page, error)
     }
 
     /// Reads what the request's cookies and headers say about the browser. The choices that the
@@ -326,14 +332,17 @@ impl<'a> LoginForms<'a> {
         password: &str,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
         let service = &self.web.service;
-        // An invalid username or password cannot belong to an account, so the visitor gets the same
-        // error as for a wrong password. Phones add a space after a word that they have completed.
-        let parsed = service
+        // Phones add a space after a word that they have completed.
+        let username = service
             .authenticator()
             .resolve_username(caller, name.trim())
             .await?;
-        let parsed = parsed.zip(ClearTextPassword::parse_login(password).ok());
-        let (username, password) = parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
+        let password = ClearTextPassword::parse_login(password).ok();
+        // An invalid username or password cannot belong to an account, so the visitor gets the same
+        // error as for a wrong password.
+        let (Some(username), Some(password)) = (username, password) else {
+            return Err(ServiceError::from(AccessDenied::WrongPassword).into());
+        };
         let by_password = caller
             .clone()
             .with_login(Some(LoginCredentials::new(username, password)));
@@ -364,7 +373,7 @@ impl<'a> LoginForms<'a> {
     }
 
     /// Begins a session by a passkey alone, or by the second factor after a correct password.
-    async fn with_factor(
+    async fn check_passkey_or_code(
         &self,
         caller: &Caller,
         browser: &BrowserStateAtLogin,
@@ -391,10 +400,12 @@ impl<'a> LoginForms<'a> {
         Ok(self.logged_in(caller, browser, session?).await)
     }
 
-    /// Completes a login with `session`, and revokes the browser's previous session, unless the
-    /// login has continued it. The previous cookie is about to be replaced, so a later logout could
-    /// not revoke that session or its app grants. Errors are ignored so as not to lose the new
-    /// session, which may have used up a recovery code.
+    /// Completes a login with `session`, and revokes the browser's previous session: its cookie is
+    /// about to be replaced, so a later logout could not revoke it or its app grants. If the login
+    /// has continued that session, it is not revoked.
+    ///
+    /// Errors are ignored so as not to lose the new session, which may have used up a recovery
+    /// code.
     async fn logged_in(
         &self,
         caller: &Caller,
@@ -402,10 +413,10 @@ impl<'a> LoginForms<'a> {
         session: NewBrowserSession,
     ) -> LoginFormOutcome {
         let service = &self.web.service;
-        if let Some(earlier) = browser.session
-            && let Ok(Some(earlier)) = service.sessions().cookie_session(&earlier)
+        if let Some(old_cookie) = browser.session
+            && let Ok(Some(old_session)) = service.sessions().cookie_session(&old_cookie)
         {
-            let _ = service.sso().end_login(caller, &earlier).await;
+            let _ = service.sso().end_login(caller, &old_session).await;
         }
         LoginFormOutcome::LoggedIn(session)
     }

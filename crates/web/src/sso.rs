@@ -290,7 +290,7 @@ struct SsoHttpRequest {
     /// The issuer (the URL, keys and appearance of single sign-on) at the arrival of the request.
     /// It may be stale, so tokens are signed and verified with [`keys`](Self::keys) instead.
     sso: Arc<Issuer>,
-    /// The issuer and the client after the read barrier of this request.
+    /// The result of [`barrier`](Self::barrier), once it has been awaited.
     current: OnceLock<(CurrentIssuer, Caller)>,
     caller: Caller,
     headers: HeaderMap,
@@ -405,7 +405,16 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         remote: remote.as_ref(),
         deadline: REQUEST_TIMEOUT,
     };
-    let error_response = |why| match why {
+    let answer = Box::pin(respond(&web, remote.as_ref(), endpoint, realm, request));
+    let code = |response: &Response| http_status::code(response.status());
+    let (mut response, permit) = envelope.run(answer, envelope_error, code).await;
+    add_common_headers(response.headers_mut(), endpoint);
+    response.map(|body| hold_until_sent(body, permit))
+}
+
+/// Creates the response to a request that was rejected by a limit, or has timed out.
+fn envelope_error(error: EnvelopeError) -> Response {
+    match error {
         EnvelopeError::TooManyRequests => {
             let text = "Too many requests from your IP address are still being processed.\n";
             (StatusCode::TOO_MANY_REQUESTS, text).into_response()
@@ -418,11 +427,12 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         EnvelopeError::TimedOut => {
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
         }
-    };
-    let answer = Box::pin(respond(&web, remote.as_ref(), endpoint, realm, request));
-    let code = |response: &Response| http_status::code(response.status());
-    let (mut response, permit) = envelope.run(answer, error_response, code).await;
-    let headers = response.headers_mut();
+    }
+}
+
+/// Adds the CORS, caching and `nosniff` headers. An origin or a cache policy that the endpoint has
+/// set itself is kept.
+fn add_common_headers(headers: &mut HeaderMap, endpoint: SsoEndpoint) {
     if endpoint.allows_cors() {
         let any_origin = HeaderValue::from_static("*");
         headers
@@ -438,7 +448,6 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         header::X_CONTENT_TYPE_OPTIONS,
         HeaderValue::from_static("nosniff"),
     );
-    response.map(|body| hold_until_sent(body, permit))
 }
 
 /// Answers a CORS preflight request, allowing the HTTP methods in `allowed` from any origin.
@@ -456,6 +465,8 @@ fn preflight(allowed: &str) -> Response {
     (StatusCode::NO_CONTENT, headers).into_response()
 }
 
+/// Reads a request, checks that single sign-on is available, and calls the endpoint's handler.
+/// `realm` is the Keycloak realm in the path, if the request has used one of Keycloak's paths.
 async fn respond(
     web: &Arc<Web>,
     remote: Option<&Remote>,
@@ -473,14 +484,15 @@ async fn respond(
     } else {
         parts.uri.query().unwrap_or_default().as_bytes().to_vec()
     };
+    let caller = match remote {
+        Some(remote) => quorid_frontend::caller_without_certificate(remote),
+        None => Err(Fault::new("reading a request", "its connection details are missing").into()),
+    };
     // Every endpoint needs single sign-on to be set up, and its secret to be on this server.
-    let caller = remote.map(quorid_frontend::caller_without_certificate);
-    let no_connection =
-        || Fault::new("reading a request", "its connection details are missing").into();
-    let caller = caller.unwrap_or_else(|| Err(no_connection()));
     let availability = caller.and_then(|caller| Ok((caller, web.service.sso().availability()?)));
     let (caller, sso) = match availability {
         Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
+        // The console has a login page of its own, which works without single sign-on.
         Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && web.console => {
             return pages::redirect(CONSOLE);
         }
@@ -528,7 +540,7 @@ async fn respond(
     //
     // The large futures are boxed. Otherwise they would enlarge this function's future, whose
     // memory is copied and wiped for each of the frequent requests of proxies and APIs.
-    let page = match endpoint {
+    let reply = match endpoint {
         SsoEndpoint::Discovery => {
             let mut document = discovery(&request.sso.url, &request.sso.public_keys);
             document["ui_locales_supported"] = Language::all().map(Language::tag).collect();
@@ -550,6 +562,7 @@ async fn respond(
             let response = for_app(Box::pin(apps::token(&request)).await);
             return keycloak::with_credentials(response, &request);
         }
+        // At Keycloak's path, a client can also log a user out by posting a refresh token.
         SsoEndpoint::LogOut
             if realm.is_some() && is_post && !request.parameter("refresh_token").is_empty() =>
         {
@@ -585,8 +598,8 @@ async fn respond(
         SsoEndpoint::ProviderCallback => Box::pin(providers::callback(&request)).await,
         SsoEndpoint::LogOut => Box::pin(logout::answer(&request)).await,
     };
-    match page {
-        Ok(page) => page.into_response(&request),
+    match reply {
+        Ok(reply) => reply.into_response(&request),
         Err(error) => pages::failed(&error, web, request.language(None)),
     }
 }
@@ -598,11 +611,12 @@ async fn public_keys(request: &SsoHttpRequest) -> Response {
         .service()
         .sso()
         .current_issuer_if_leader_answers(&request.caller);
-    cacheable_response(match timeout(CATCH_UP_MAX, current).await {
+    let keys = match timeout(CATCH_UP_MAX, current).await {
         Ok(Ok(current)) => key_set(&current.public_keys),
         Ok(Err(error @ ServiceError::KeysPending)) => return for_app(Err(error.into())),
         Ok(Err(_)) | Err(_) => key_set(&request.sso.public_keys),
-    })
+    };
+    cacheable_response(keys)
 }
 
 async fn read_body(body: Body) -> Result<Vec<u8>, Response> {

@@ -7,8 +7,10 @@ use quorid_service::LoginCounts;
 
 use super::local_time::VisitorTimeZone;
 
-/// Width of a minute's bar including the gap after it, in SVG units.
-const STEP: usize = 5;
+/// Number of bars in a chart of the last hour: the completed minutes and the current one.
+const MINUTE_BARS: usize = MINUTES + 1;
+/// Width of every chart in SVG units: five for each minute's bar with its margins.
+const WIDTH: usize = MINUTE_BARS * 5;
 const HEIGHT: f64 = 60.0;
 const DAYS: usize = 7;
 
@@ -32,7 +34,7 @@ impl BarChart {
     /// Draws a bar chart with one value for each minute. The last value is that of the current
     /// minute.
     fn new(name: &'static str, unit: &str, values: &[f64]) -> Self {
-        let max = values.iter().copied().fold(0.0, f64::max);
+        let max = maximum(values);
         let now = values.last().copied().unwrap_or(0.0);
         let minutes_ago = values
             .iter()
@@ -49,7 +51,7 @@ impl BarChart {
         Self {
             name,
             summary: format!("{} {unit}{maximum_remark}", rounded(now)),
-            bars: bars(values, MINUTES + 1, top),
+            bars: bars(values, MINUTE_BARS, top),
             failures: String::new(),
             scale: scale(top),
             labels: vec!["an hour ago".to_owned(), "now".to_owned()],
@@ -57,7 +59,12 @@ impl BarChart {
     }
 }
 
-/// The lowest round number that is at least `max`. Half of it is round too.
+fn maximum(values: &[f64]) -> f64 {
+    values.iter().copied().fold(0.0, f64::max)
+}
+
+/// The top of the vertical axis: a number of the series 2, 4, 6, 8, 10, 20, 40, ... that is at
+/// least `max`. The label in the middle is then a whole number too.
 fn top_of_scale(max: f64) -> f64 {
     let power = 10_f64.powf(max.max(1.0).log10().floor());
     let mut tops = [2.0, 4.0, 6.0, 8.0].into_iter().map(|step| step * power);
@@ -72,15 +79,15 @@ fn scale(top: f64) -> [String; 3] {
 /// aligned to the right. A bar with the value `top` has the full height.
 fn bars(values: &[f64], slots: usize, top: f64) -> String {
     let mut bars = String::new();
-    let total_width = (MINUTES + 1) * STEP;
+    let first_slot = slots.saturating_sub(values.len());
     // A fifth of each slot stays empty on either side of its bar.
-    let margin = total_width / slots / 5;
-    for (slot, value) in (slots.saturating_sub(values.len())..).zip(values) {
+    let margin = WIDTH / slots / 5;
+    for (slot, value) in (first_slot..).zip(values) {
         if *value > 0.0 {
             // In the chart, every value above zero gets a visible bar.
             let height = (HEIGHT * value / top).max(0.5);
-            let left = slot * total_width / slots + margin;
-            let width = total_width / slots - 2 * margin;
+            let left = slot * WIDTH / slots + margin;
+            let width = WIDTH / slots - 2 * margin;
             // Draw a rectangle from its bottom left corner: up, right, down, and close it.
             let drawn = write!(bars, "M{left} {HEIGHT}v-{height:.1}h{width}V{HEIGHT}z");
             drawn.expect("writing to memory");
@@ -97,21 +104,19 @@ pub(crate) fn login_chart(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarC
         .chunk_by(|one, other| weekday(one) == weekday(other))
         .collect();
     let days = &days[days.len().saturating_sub(DAYS)..];
-    let sums = |count: fn(&LoginCounts) -> u64| {
+    let daily_totals = |count: fn(&LoginCounts) -> u64| {
         let sums = days.iter().map(|day| day.iter().map(count).sum::<u64>());
         sums.map(|sum| f64::from(u32::try_from(sum).unwrap_or(u32::MAX)))
             .collect::<Vec<_>>()
     };
-    let all = sums(|hour| hour.succeeded + hour.failed);
-    let failed = sums(|hour| hour.failed);
-    let top = top_of_scale(all.iter().copied().fold(0.0, f64::max));
-    let failures: f64 = failed.iter().sum();
+    let all = daily_totals(|hour| hour.succeeded + hour.failed);
+    let failed = daily_totals(|hour| hour.failed);
+    let top = top_of_scale(maximum(&all));
+    let failed_total: f64 = failed.iter().sum();
+    let succeeded_total = all.iter().sum::<f64>() - failed_total;
     BarChart {
         name: "Last 7 days",
-        summary: format!(
-            "{} successful, {failures} failed",
-            all.iter().sum::<f64>() - failures
-        ),
+        summary: format!("{succeeded_total} successful, {failed_total} failed"),
         bars: bars(&all, DAYS, top),
         failures: bars(&failed, DAYS, top),
         scale: scale(top),
@@ -121,7 +126,7 @@ pub(crate) fn login_chart(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarC
 
 /// Width and height of all charts, for the SVG attribute `viewBox`.
 pub(crate) fn size() -> String {
-    format!("{} {HEIGHT}", (MINUTES + 1) * STEP)
+    format!("{WIDTH} {HEIGHT}")
 }
 
 /// Creates the charts of this server's metrics in the last hour.

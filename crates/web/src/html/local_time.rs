@@ -1,7 +1,11 @@
 //! Times in the visitor's time zone: on pages, and in the pickers of forms.
 //!
-//! A picker is an HTML input of the type `datetime-local`, whose value has no time zone. The value
-//! of an attribute is a timestamp with an offset, such as `2026-12-31T18:00:00Z`.
+//! A time has three forms here:
+//!
+//! - `Time`: milliseconds since the Unix epoch.
+//! - The value of a directory attribute: a text with an offset, such as `2026-12-31T18:00:00Z`.
+//! - The value of a picker, an HTML input of the type `datetime-local`: a text without an offset,
+//!   such as `2026-12-31T19:00`.
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use quorid_directory::Time;
@@ -68,11 +72,11 @@ impl VisitorTimeZone {
         format!("{date} {}", local.strftime("%H:%M:%S %Z"))
     }
 
-    /// Converts the value of an attribute to that of a picker. Browsers send no seconds if they
-    /// are 0.
+    /// Converts the value of an attribute to that of a picker. Seconds are omitted if they are 0,
+    /// as browsers do. A text that is not a time stays as it is.
     pub(crate) fn to_picker(&self, value: &str) -> String {
-        // `Timestamp` ends a day before the last time that can be stored. Later times mean "never",
-        // and stay in UTC.
+        // The directory can store times about a day beyond the range of `Timestamp`. These stand
+        // for never, and are shown in UTC, without conversion.
         let local = match value.parse::<Timestamp>() {
             Ok(timestamp) => Some(self.0.to_datetime(timestamp)),
             Err(_) => value.trim_end_matches('Z').parse::<DateTime>().ok(),
@@ -90,8 +94,8 @@ impl VisitorTimeZone {
         Some(Time(timestamp.as_millisecond().try_into().unwrap_or(0)))
     }
 
-    /// Converts the value of a picker to that of an attribute. A text with an offset of its own
-    /// stays as it is.
+    /// Converts the value of a picker to that of an attribute. A text that already has an offset,
+    /// or is not a time, stays as it is.
     pub(crate) fn picker_to_value(&self, text: &str) -> String {
         if text.parse::<Timestamp>().is_ok() {
             return text.to_owned();

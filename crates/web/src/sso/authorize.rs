@@ -7,6 +7,9 @@
 //! A *level* is a named strength of authentication (an `acr` value) that an app can request. An MFA
 //! method is *confirmed* if it counts at every app. An unconfirmed one, which anyone with the
 //! password could have added, counts only at apps that themselves require MFA.
+//!
+//! A login is *silent* if an upstream identity provider may only have remembered the user, instead
+//! of authenticating them.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -93,11 +96,8 @@ pub(super) async fn record_first_redirect_uri(
         sent: sent.to_owned(),
         closest: None,
     };
-    let language = request.language(None);
-    let advice = PageSection::default().lead(language.text("refusal-invalid-address-advice"));
-    Ok(Some(BrowserReply::Page(
-        invalid_request_page(language, &cause).section(advice),
-    )))
+    let page = page_for_users(request.language(None), &cause);
+    Ok(Some(BrowserReply::Page(page)))
 }
 
 /// Handles a request that refers to a pushed authorization request (RFC 9126).
@@ -124,7 +124,8 @@ async fn begin_pushed(
             };
             let path = resume_path(request, &pending);
             Ok(if request.is_post {
-                // A redirect after a form could not end at the app, so a page forwards instead.
+                // After a form, the CSP directive `form-action` would block a redirect that ends at
+                // the app, so a page forwards instead.
                 BrowserReply::Next(path)
             } else {
                 BrowserReply::To(path)
@@ -236,14 +237,20 @@ pub(super) fn open_pending(
         None => sso.app(&pending.request.client_id)?,
     };
     // The registration may have changed since the request was validated.
-    let app = app.filter(|app| pending.request.is_allowed_by(&app.registration));
-    Ok(app.map(|app| (pending, app)).ok_or_else(|| {
+    let Some(app) = app.filter(|app| pending.request.is_allowed_by(&app.registration)) else {
         let language = request.language(None);
         let text = language.text("refusal-unknown-app-text");
         let page =
             Page::translated(language, "refusal-unknown-app").error(StatusCode::BAD_REQUEST, text);
-        BrowserReply::Page(page)
-    }))
+        return Ok(Err(BrowserReply::Page(page)));
+    };
+    Ok(Ok((pending, app)))
+}
+
+/// Whether a request forbids interaction with the user (`prompt=none`, or `IsPassive` in SAML). The
+/// app then gets an error wherever the user would get a page.
+pub(super) fn is_passive(authorization: &AuthorizationRequest) -> bool {
+    authorization.prompt.contains(&OidcPromptParameter::None)
 }
 
 /// Like [`send_error`], for an error code and its description.
@@ -265,8 +272,7 @@ fn error_for_app(
     BrowserReply::response(target.failure(&request.sso.url, error))
 }
 
-/// Sends an error to the app. With SAML, the user sees it instead, unless the request was passive
-/// (it forbids interaction with the user).
+/// Sends an error to the app. With SAML, the user sees it instead, unless the request was passive.
 fn send_error(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -278,8 +284,8 @@ fn send_error(
     }
 }
 
-/// Returns the logged-in user, if the login is recent enough for the app and is that of the user
-/// whom the app expects. Otherwise the inner `Err` is the response for the browser.
+/// Returns the logged-in user, if their login is recent and strong enough for the app, and they are
+/// the user whom the app expects. Otherwise the inner `Err` is the response for the browser.
 pub(super) async fn accepted_visitor(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -287,50 +293,44 @@ pub(super) async fn accepted_visitor(
 ) -> Result<Result<Visitor, BrowserReply>, ServiceError> {
     let login_required =
         |text| send_error_code(request, pending, OauthErrorCode::LoginRequired, text);
+    let ask_for_login = |again| {
+        if is_passive(&pending.request) {
+            login_required("The user must log in.")
+        } else {
+            BrowserReply::To(login::path(request, pending, again))
+        }
+    };
     let is_recent_enough =
         |visitor: &Visitor| pending.accepts_login(visitor.logged_in_ms(), request.now_ms());
-    let visitor = login::visitor(request).await?.filter(is_recent_enough);
-    // A login is silent if an identity provider remembered the user instead of authenticating them.
-    // After one, the login page must ask the provider to re-authenticate the user.
-    let was_silent = visitor
-        .as_ref()
-        .is_some_and(|visitor| visitor.user.login.is_silent());
-    let unmet = match &visitor {
-        Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
+    let Some(visitor) = login::visitor(request).await?.filter(is_recent_enough) else {
+        return Ok(Err(ask_for_login(/* again */ false)));
+    };
+    // After a silent login, the login page must ask the provider to re-authenticate the user.
+    let again = visitor.user.login.is_silent();
+    let mfa_required_by = match unmet_requirement(request, pending, app, &visitor)? {
+        Some((LoginRequirement::FreshLogin, _)) => return Ok(Err(ask_for_login(again))),
+        Some((LoginRequirement::SecondFactor, app_or_api)) => Some(app_or_api),
         None => None,
     };
-    // A user who must log in again is treated as not logged in.
-    let must_log_in_again = matches!(unmet, Some((LoginRequirement::FreshLogin, _)));
-    let visitor = if must_log_in_again { None } else { visitor };
-    // With `prompt=none`, the app gets an error wherever the user would get a page.
-    let is_passive = pending.request.prompt.contains(&OidcPromptParameter::None);
-    Ok(match visitor {
-        // For the expected user, `unmet` can now only be a missing second factor.
-        Some(visitor) if is_expected_user(request.keys().await?, pending, app, &visitor) => {
-            match unmet {
-                None => Ok(visitor),
-                Some(_) if is_passive => Err(login_required("The user must set up MFA.")),
-                Some((_, required_by)) => Err(second_factor_needed(
-                    request,
-                    pending,
-                    app,
-                    &required_by,
-                    &visitor,
-                )?),
-            }
+    if !is_expected_user(request.keys().await?, pending, app, &visitor) {
+        if !visitor.logged_in_since(pending) {
+            return Ok(Err(ask_for_login(again)));
         }
-        // The user has just logged in with another account than the app expects, so showing the
-        // login page again would not help.
-        Some(visitor) if visitor.logged_in_ms() >= pending.received_at_ms => {
-            Err(login_required(if pending.request.saml.is_some() {
-                "The user who logged in does not match the user in the app's request."
-            } else {
-                "The user who logged in does not match the id_token_hint."
-            }))
-        }
-        Some(_) | None if is_passive => Err(login_required("The user must log in.")),
-        Some(_) | None => Err(BrowserReply::To(login::path(request, pending, was_silent))),
-    })
+        // The user has just chosen this account, so showing the login page again would not help.
+        let text = if pending.request.saml.is_some() {
+            "The user who logged in does not match the user in the app's request."
+        } else {
+            "The user who logged in does not match the id_token_hint."
+        };
+        return Ok(Err(login_required(text)));
+    }
+    let Some(required_by) = mfa_required_by else {
+        return Ok(Ok(visitor));
+    };
+    if is_passive(&pending.request) {
+        return Ok(Err(login_required("The user must set up MFA.")));
+    }
+    second_factor_needed(request, pending, app, &required_by, &visitor).map(Err)
 }
 
 /// Returns a requirement that the user's login does not meet: of the app, of the user, of this
@@ -360,12 +360,16 @@ fn unmet_requirement(
     // An API decides for its own tokens whether a factor counts.
     let apis = apis.into_iter().map(|admitted| admitted.api);
     for app_or_api in [app.clone()].into_iter().chain(apis) {
-        let needs_factor = needs_any_factor && !satisfies_mfa(request, &app_or_api, visitor)?;
-        let unmet = service
+        let lacks_requested_mfa =
+            needs_any_factor && !satisfies_mfa(request, &app_or_api, visitor)?;
+        if let Some(unmet) = service
             .factors()
-            .unmet_login_requirement(&app_or_api, user)?;
-        if let Some(unmet) = unmet.or(needs_factor.then_some(LoginRequirement::SecondFactor)) {
+            .unmet_login_requirement(&app_or_api, user)?
+        {
             return Ok(Some((unmet, app_or_api)));
+        }
+        if lacks_requested_mfa {
+            return Ok(Some((LoginRequirement::SecondFactor, app_or_api)));
         }
     }
     Ok(None)
@@ -384,8 +388,7 @@ fn needs_fresh_login(
     if pending.request.wants_fresh_second_factor() && user.login.is_remembered() {
         return Ok(true);
     }
-    // `max_age` and `prompt=login` do not accept a silent login, for which an identity provider may
-    // only have remembered the user.
+    // `max_age` and `prompt=login` do not accept a silent login.
     if pending.request.wants_recent_login() && user.login.is_silent() {
         return Ok(true);
     }
@@ -396,7 +399,7 @@ fn needs_fresh_login(
         return Ok(false);
     }
     // Ask only once per request, and only users who have a confirmed passkey.
-    if visitor.logged_in_ms() >= pending.received_at_ms {
+    if visitor.logged_in_since(pending) {
         return Ok(false);
     }
     let has_passkey = user
@@ -503,7 +506,7 @@ fn is_expected_user(
         Some(hint) => {
             hint.subject == account.id.to_string() || Some(hint.subject) == app.subject(account)
         }
-        None => !pending.request.prompt.contains(&OidcPromptParameter::None),
+        None => !is_passive(&pending.request),
     }
 }
 
@@ -516,8 +519,6 @@ async fn proceed(
 ) -> Result<BrowserReply, ServiceError> {
     let service = request.service();
     let authorization = &pending.request;
-    let is_passive = authorization.prompt.contains(&OidcPromptParameter::None);
-    let fail = |code, text| send_error_code(request, pending, code, text);
     let visitor = match accepted_visitor(request, pending, app).await? {
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
@@ -532,7 +533,7 @@ async fn proceed(
         Err(refusal) => {
             let page = admission::report(refusal, request, app, &visitor.user);
             let error = admission::error(refusal);
-            return Ok(if is_passive {
+            return Ok(if is_passive(authorization) {
                 send_error(request, pending, &error)
             } else {
                 with_exit_links(page, request, pending, app, &error)
@@ -540,7 +541,7 @@ async fn proceed(
         }
     };
     let user_id = &visitor.user.account.id;
-    // Any software can use the client id of an agent, so an earlier consent does not count for it.
+    // An agent is an app whose client id any software can use, so earlier consent does not count.
     let always_asks = authorization.prompt.contains(&OidcPromptParameter::Consent) || app.is_agent;
     let sso = service.sso();
     let must_ask = always_asks
@@ -548,17 +549,15 @@ async fn proceed(
             && !sso
                 .has_consented(app, user_id, authorization.scopes, &apis)
                 .await?);
-    if must_ask {
-        return Ok(if is_passive {
-            fail(
-                OauthErrorCode::ConsentRequired,
-                "The user must allow access.",
-            )
-        } else {
-            consent::page(request, pending, app, &apis, &visitor)
-        });
+    if !must_ask {
+        return grant(request, pending, app, &visitor, apis).await;
     }
-    grant(request, pending, app, &visitor, apis).await
+    if is_passive(authorization) {
+        let code = OauthErrorCode::ConsentRequired;
+        let text = "The user must allow access.";
+        return Ok(send_error_code(request, pending, code, text));
+    }
+    Ok(consent::page(request, pending, app, &apis, &visitor))
 }
 
 /// Sends the browser to the app with a code, which the app redeems for tokens, or with a SAML
@@ -641,7 +640,8 @@ fn invalid_request_reply(request: &SsoHttpRequest, cause: &NonRedirectableError)
     let language = request.language(None);
     let advice = language.text("refusal-invalid-request-advice");
     let mut section = PageSection::default().lead(advice);
-    if matches!(cause, NonRedirectableError::UnknownClient { client_id } if client_id.starts_with("https://"))
+    if let NonRedirectableError::UnknownClient { client_id } = cause
+        && client_id.starts_with("https://")
     {
         section = section.setting(
             "An admin can register this client with",
@@ -671,44 +671,50 @@ pub(super) async fn refused_with_advice(
         sso.record_rejected_url(&request.caller, client_id, AddressKind::Login, sent)
             .await?;
     }
-    let visitor = login::visitor(request).await?;
-    let is_admin = visitor.as_ref().is_some_and(Visitor::is_admin);
-    let language = if is_admin {
-        Language::ENGLISH
-    } else {
-        request.language(visitor.as_ref().map(|visitor| &visitor.user.account))
+    let page = match login::visitor(request).await? {
+        Some(visitor) if visitor.is_admin() => {
+            let advice = advice_for_admins(app, cause, visitor.csrf_token);
+            invalid_request_page(Language::ENGLISH, cause).section(advice)
+        }
+        Some(visitor) => page_for_users(visitor.language(request), cause),
+        None => page_for_users(request.language(None), cause),
     };
-    let mut page = invalid_request_page(language, cause);
-    if is_admin {
-        let app_name = &app.login_name;
-        let mut section = PageSection::new("For admins");
-        section = section.fact("App", app_name);
-        for uri in &app.registration.redirect_uris {
-            section = section.fact("Registered", uri);
-        }
-        if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = cause {
-            section = section.fact("Sent", sent);
-            if let Some(difference) = cause.difference() {
-                section = section.fact("Difference", difference);
-            }
-            let command = format!("quorid modify {app_name} --add redirect_uri={sent}");
-            section = section.setting("To allow it", command);
-            if let Some(visitor) = visitor
-                && is_registered_host(app, sent)
-            {
-                section = section.form(
-                    PageForm::new(Url::RedirectUris(app.id), "Allow this URL")
-                        .hidden("seal", visitor.csrf_token)
-                        .hidden("add", sent),
-                );
-            }
-        }
-        page = page.section(section);
-    } else {
-        let text = language.text("refusal-invalid-address-advice");
-        page = page.section(PageSection::default().lead(text));
-    }
     Ok(BrowserReply::Page(page))
+}
+
+/// Error page for a known client's rejected request, as visitors other than admins see it.
+fn page_for_users(language: Language, cause: &NonRedirectableError) -> Page {
+    let advice = PageSection::default().lead(language.text("refusal-invalid-address-advice"));
+    invalid_request_page(language, cause).section(advice)
+}
+
+/// Lists the app's redirect URIs. If the request has sent another one, says how to allow it.
+fn advice_for_admins(
+    app: &SsoApp,
+    cause: &NonRedirectableError,
+    csrf_token: String,
+) -> PageSection {
+    let app_name = &app.login_name;
+    let mut section = PageSection::new("For admins").fact("App", app_name);
+    for uri in &app.registration.redirect_uris {
+        section = section.fact("Registered", uri);
+    }
+    let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = cause else {
+        return section;
+    };
+    section = section.fact("Sent", sent);
+    if let Some(difference) = cause.difference() {
+        section = section.fact("Difference", difference);
+    }
+    let command = format!("quorid modify {app_name} --add redirect_uri={sent}");
+    section = section.setting("To allow it", command);
+    if !is_registered_host(app, sent) {
+        return section;
+    }
+    let form = PageForm::new(Url::RedirectUris(app.id), "Allow this URL")
+        .hidden("seal", csrf_token)
+        .hidden("add", sent);
+    section.form(form)
 }
 
 /// Whether a URL has the same host as one of the app's registered redirect URIs. Only such a URL

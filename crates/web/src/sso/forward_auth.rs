@@ -24,8 +24,9 @@ use self::target::Target;
 use super::{SsoHttpRequest, errors::oauth_error};
 use crate::html::{cookies, problem};
 
-/// Legacy cookie name, still accepted for existing grants. New grants get an [`app_cookie`].
-const HOST_COOKIE: &str = "__Host-quorid-app";
+/// Prefix of the name of each [`app_cookie`]. On its own, it is the legacy name of that cookie,
+/// which is still accepted for existing grants.
+const GRANT_COOKIE: &str = "__Host-quorid-app";
 /// Cookie with a random secret of the browser, to which its logins are bound.
 const LOGIN_COOKIE: &str = "__Host-quorid-login";
 const SECRET_BYTES: usize = 16;
@@ -65,10 +66,10 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
         )));
     };
     if target.is_callback() {
-        return Box::pin(finish(request, keys, &app, callback, &target)).await;
+        return Box::pin(finish_login(request, keys, &app, callback, &target)).await;
     }
     let Some(active) = find_active_grant(request, keys, &app).await? else {
-        return Ok(begin(request, keys, &app, callback, &target));
+        return Ok(begin_login(request, keys, &app, callback, &target));
     };
     service.sso().record_grant_use(&request.caller, &active);
     Ok(admit_response(&active))
@@ -80,15 +81,12 @@ async fn find_active_grant(
     keys: &CurrentIssuer,
     app: &SsoApp,
 ) -> Result<Option<Arc<ActiveGrant>>, ServiceError> {
-    for name in [app_cookie(app).as_str(), HOST_COOKIE] {
-        if let Some(sealed) = cookies::get(&request.headers, name)
-            && let Some(active) = request
-                .service()
-                .sso()
-                .forward_auth(keys)
-                .open_grant(app, sealed)
-                .await?
-        {
+    for name in [app_cookie(app).as_str(), GRANT_COOKIE] {
+        let Some(sealed) = cookies::get(&request.headers, name) else {
+            continue;
+        };
+        let forward_auth = request.service().sso().forward_auth(keys);
+        if let Some(active) = forward_auth.open_grant(app, sealed).await? {
             return Ok(Some(active));
         }
     }
@@ -97,7 +95,7 @@ async fn find_active_grant(
 
 /// Name of the cookie with the encrypted id of this app's grant.
 fn app_cookie(app: &SsoApp) -> String {
-    format!("{HOST_COOKIE}-{}", app.id)
+    format!("{GRANT_COOKIE}-{}", app.id)
 }
 
 /// Creates the response that lets the reverse proxy admit a request, with the user's identity in
@@ -134,15 +132,15 @@ fn groups_header(groups: &[String]) -> String {
 }
 
 /// Sends a browser that opens a page to the login. Other requests get only the status 401.
-fn begin(
+fn begin_login(
     request: &SsoHttpRequest,
     keys: &CurrentIssuer,
     app: &SsoApp,
     callback: &str,
     target: &Target,
 ) -> Response {
-    // An nginx configuration without `scripts=401` turns every 401 into a redirect, so it always
-    // needs a `Location`.
+    // nginx turns every 401 into a redirect, and so always needs a `Location`. The exception is a
+    // configuration that asks with the parameter `scripts=401`.
     let accepts_plain_401 = target.passes_redirects || request.parameter("scripts") == "401";
     if accepts_plain_401 && !is_navigation(&request.headers) {
         return (StatusCode::UNAUTHORIZED, "Log in first.\n").into_response();
@@ -202,7 +200,7 @@ fn is_navigation(headers: &HeaderMap) -> bool {
 }
 
 /// Completes a login: the browser has returned to the application with a code.
-async fn finish(
+async fn finish_login(
     request: &SsoHttpRequest,
     keys: &CurrentIssuer,
     app: &SsoApp,
@@ -219,12 +217,12 @@ async fn finish(
     let sso = request.service().sso();
     let forward_auth = sso.forward_auth(keys);
     let state = target.parameter("state");
-    let address = forward_auth
+    let return_url = forward_auth
         .open_state(&state)
-        .unwrap_or_else(|| target::home(callback));
+        .unwrap_or_else(|| target::start_page(callback));
     let redirect = (
         StatusCode::FOUND,
-        [(header::LOCATION, address.into_bytes())],
+        [(header::LOCATION, return_url.into_bytes())],
     );
     // The nonce binds the code to the browser that began the login, so that nobody can have a
     // victim complete their login.
@@ -237,15 +235,14 @@ async fn finish(
         forward_auth.verifier(app, secret, &state).as_ref(),
     );
     let Some(code) = code.ok().filter(|code| code.nonce == expected_nonce) else {
-        // The redirect starts a new login. This happens when several tabs open at once, because
-        // each gets a different secret.
+        // Several tabs that open at once each get a different secret, and the cookie keeps only
+        // one. Back at the application, a browser without a grant begins a new login.
         return Ok(redirect.into_response());
     };
     // If the browser already has a grant from the same session, another tab was faster or the user
     // went back. Redeeming a code again would revoke its grant.
-    if find_active_grant(request, keys, app)
-        .await?
-        .is_some_and(|active| active.grant.session.to_string() == code.session_id)
+    if let Some(active) = find_active_grant(request, keys, app).await?
+        && active.grant.session.to_string() == code.session_id
     {
         return Ok(redirect.into_response());
     }

@@ -54,10 +54,12 @@ pub(super) fn realm<'a>(segments: &[&'a str]) -> Option<&'a str> {
 
 /// Resolves a Keycloak alias to the path segments of the endpoint here.
 pub(super) fn resolve(segments: &[&str]) -> Option<Vec<&'static str>> {
-    realm(segments)?;
-    let rest = segments.get(2..)?;
-    let is_alias = |(alias, _): &&(&str, &str)| alias.split('/').eq(rest.iter().copied());
-    Some(ALIASES.iter().find(is_alias)?.1.split('/').collect())
+    let ["realms", _, rest @ ..] = segments else {
+        return None;
+    };
+    let is_match = |alias: &str| alias.split('/').eq(rest.iter().copied());
+    let (_, endpoint_path) = ALIASES.into_iter().find(|(alias, _)| is_match(alias))?;
+    Some(endpoint_path.split('/').collect())
 }
 
 /// Tells keycloak-js whether frames get the session's cookie, which browsers send only within a
@@ -87,18 +89,19 @@ pub(super) async fn session_check(request: &SsoHttpRequest) -> Result<Response, 
         return Ok("error".into_response());
     }
     request.barrier().await?;
-    // Do not record this as use of the session, or an open tab would prevent the idle timeout.
+    // `local_user` does not count as use of the session. Otherwise an open tab would prevent the
+    // idle timeout.
     let sessions = request.service().sessions();
-    let user = session::token(&request.headers).map(|(cookie, _)| sessions.local_user(&cookie));
-    let session = user
-        .transpose()?
-        .flatten()
-        .map(|user| user.session.to_string());
-    let is_same = session == Some(request.parameter("session"));
+    let user = match session::token(&request.headers) {
+        Some((cookie, _)) => sessions.local_user(&cookie)?,
+        None => None,
+    };
+    let is_same = user.is_some_and(|user| user.session.to_string() == request.parameter("session"));
     Ok(if is_same { "unchanged" } else { "changed" }.into_response())
 }
 
-/// A page that any site may embed. It shows nothing, and has no input in it.
+/// Creates an empty page that runs `script`, and that any site may embed. The script is not
+/// escaped, so it must contain nothing from the request.
 fn frame(script: &str) -> Response {
     let policy = "default-src 'none'; script-src 'unsafe-inline'; connect-src 'self'";
     let headers = [
@@ -154,14 +157,14 @@ async fn log_out_by_refresh_token(request: &SsoHttpRequest) -> Result<(), GrantE
     });
     let params = TokenSubmission::parse(request.authorization(), form)
         .map_err(|error| apps::malformed(request, ACTION, error))?;
-    let result = async {
+    let log_out = async {
         let keys = request.keys().await?;
         let client = apps::authenticate(request, keys, &params.client).await?;
         let sso = request.service().sso();
         sso.log_out_by_refresh_token(&request.caller, keys, &client.app, params.token.expose())
             .await
     };
-    let result = result.await;
+    let result = log_out.await;
     result.inspect_err(|error| apps::audit(request, ACTION, &params.client.client_id, error))
 }
 

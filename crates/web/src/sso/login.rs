@@ -19,7 +19,7 @@ use crate::{
 /// User who is logged in at this browser.
 pub(super) struct Visitor {
     pub(super) user: SessionUser,
-    /// Client of the request, authenticated by the browser's session.
+    /// Sender of the request, authenticated by the browser's session.
     pub(super) caller: Caller,
     /// CSRF token, which every form of the session contains. Pages of other web sites cannot read
     /// it.
@@ -29,6 +29,11 @@ pub(super) struct Visitor {
 impl Visitor {
     pub(super) fn logged_in_ms(&self) -> u64 {
         self.user.logged_in.0
+    }
+
+    /// Whether the user has logged in since this authorization request arrived.
+    pub(super) fn logged_in_since(&self, pending: &PendingAuthorization) -> bool {
+        self.logged_in_ms() >= pending.received_at_ms
     }
 
     pub(super) fn language(&self, request: &SsoHttpRequest) -> Language {
@@ -79,16 +84,18 @@ pub(super) fn path(
     }
 }
 
-/// Shows the login page, or logs a user in.
+/// Shows the login page, or logs a user in. The parameters say what the login is for:
+///
+/// - `next`: the path to continue at, for a device login or a login via an identity provider.
+/// - `request`: the encrypted authorization request of an app.
+/// - Neither: the browser is sent to the console's login page, if this server has a console.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
-    let has_console = request.web.console;
     let language = request.language(None);
     let parameters = FormValues::parse(&request.parameters);
+    let again = parameters.find(AGAIN).is_some();
     // A page that is reloaded, or reached by Back, may belong to a browser that has logged in
     // meanwhile.
-    let may_skip_login = !request.is_post && parameters.find(AGAIN).is_none();
-    // A device login, or a login via an identity provider, carries the URL to continue at in
-    // `next`.
+    let may_skip_login = !request.is_post && !again;
     let next = request.parameter("next");
     if next.starts_with(DEVICE_PAGE_PATH) || next.starts_with(&Url::Resume.to_string()) {
         let forms = LoginForms {
@@ -102,13 +109,12 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
     if request.parameter("request").is_empty() {
         let text = language.text("login-no-app");
-        return Ok(if has_console {
+        return Ok(if request.web.console {
             BrowserReply::To(Url::ConsoleLogin.into())
         } else {
             BrowserReply::Page(Page::translated(language, "login-title").lead(text))
         });
     }
-    // The login is for an app, whose encrypted authorization request is in the parameter `request`.
     let (pending, app) = match authorize::open_pending(request)? {
         Ok(known) => known,
         Err(page) => return Ok(page),
@@ -122,7 +128,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         return Ok(BrowserReply::To(next));
     }
     let mut hidden = vec![("request", request.parameter("request"))];
-    hidden.extend(parameters.find(AGAIN).map(|_| (AGAIN, String::new())));
+    if again {
+        hidden.push((AGAIN, String::new()));
+    }
     let authorization = &pending.request;
     let forms = LoginForms {
         web: &request.web,
@@ -138,9 +146,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         ignores_devices: app.needs_fresh_login
             || authorization.wants_fresh_second_factor()
             || app.needs_passkey(authorization),
-        is_fresh: app.needs_fresh_login
-            || authorization.wants_recent_login()
-            || parameters.find(AGAIN).is_some(),
+        is_fresh: app.needs_fresh_login || authorization.wants_recent_login() || again,
     };
     let hint = authorization.login_hint.as_deref().unwrap_or_default();
     Ok(page_or_login(request, forms, &parameters, hint).await)

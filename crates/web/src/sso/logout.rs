@@ -34,7 +34,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     };
     let hint_client_id = hint.as_ref().map(|hint| hint.client_id.as_str());
     let sent_client_id = params.client_id.as_deref();
-    if hint_client_id.is_some() && sent_client_id.is_some() && hint_client_id != sent_client_id {
+    if let (Some(hinted), Some(sent)) = (hint_client_id, sent_client_id)
+        && hinted != sent
+    {
         let text =
             "The id_token_hint was issued to a different app than the one specified in client_id.";
         return Ok(bad_request(text));
@@ -44,25 +46,27 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         Some(client_id) => request.service().sso().app(client_id)?,
         None => None,
     };
-    // Decide where the browser returns to. An error here prevents only the return, not the logout.
+    // Decide where the browser returns to: `Ok(None)` if the request names no URL. An error here
+    // prevents only the return, not the logout.
     let next = if params.id_token_hint.is_some() && hint.is_none() {
-        Err(Refusal::InvalidHint)
+        Err(ReturnError::InvalidHint)
     } else {
         return_address(&params, app.as_ref())
     };
     let client_id = client_id.unwrap_or_default().to_owned();
-    if let Err(Refusal::Unregistered { address, .. }) = &next {
+    if let Err(ReturnError::Unregistered { address, .. }) = &next {
         let sso = request.service().sso();
         sso.record_rejected_url(&request.caller, &client_id, AddressKind::Logout, address)
             .await?;
     }
-    let audit_refusal = || {
-        if let Err(refusal) = &next {
-            let reason = refusal.text(Language::ENGLISH);
+    let audit_return_error = || {
+        if let Err(error) = &next {
+            let reason = error.text(Language::ENGLISH);
             request.audit_denial("logout_request", &client_id, &reason);
         }
     };
-    if request.is_post && session::token(&request.headers).is_none() {
+    let cookie = session::token(&request.headers);
+    if request.is_post && cookie.is_none() {
         // Browsers send no session cookie with a cross-site POST, so the logout request continues
         // by GET.
         let parameters = String::from_utf8_lossy(&request.parameters);
@@ -71,27 +75,33 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     // The ID tokens of an app that was disabled or deleted prove nothing.
     let hint = if app.is_some() { hint } else { None };
     let hinted_session_id: Option<TokenId> = hint.and_then(|hint| hint.session_id?.parse().ok());
-    let cookie = session::token(&request.headers);
     if cookie.is_none() && hinted_session_id.is_none() {
         let page = Page::translated(request.language(None), "logout-no-session");
-        audit_refusal();
+        audit_return_error();
         return Ok(logged_out_response(page, next, app.as_ref()));
     }
     let service = request.service();
     let caller = &request.caller;
     request.barrier().await?;
-    let user = cookie.map(|(cookie, _)| service.sessions().local_user(&cookie));
-    let user = user.transpose()?.flatten();
+    let user = match cookie {
+        Some((token, _)) => service.sessions().local_user(&token)?,
+        None => None,
+    };
     let language = request.language(user.as_ref().map(|user| &user.account));
     // The service adds the SAML apps that the browser must visit to `logout`.
     let mut logout = SamlLogout::default();
-    logout.next = next.as_ref().ok().cloned().flatten();
+    if let Ok(url) = &next {
+        logout.next.clone_from(url);
+    }
     let browser_session = session::stored(service, &request.headers)?;
-    if let Some(((_, cookie_text), session)) = cookie.zip(browser_session.as_ref()) {
+    if let Some((_, cookie_text)) = cookie
+        && let Some(session) = &browser_session
+    {
         let csrf_token = forms::csrf_token(cookie_text);
-        // Without an ID token of this very session, only the user's confirmation may end it.
-        if hinted_session_id != Some(session.id) && !login::passes_csrf_check(request, &csrf_token)
-        {
+        // Without an ID token of this very session, only the user's confirmation may end it. The
+        // confirmation form carries the CSRF token.
+        let is_hinted = hinted_session_id == Some(session.id);
+        if !is_hinted && !login::passes_csrf_check(request, &csrf_token) {
             let lead = match (&app, &user) {
                 (Some(app), _) => {
                     language.format("logout-by-app", &[("app", &app.registration.name)])
@@ -117,7 +127,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             &mut logout,
         )
         .await?;
-    audit_refusal();
+    audit_return_error();
     if logout.has_apps() {
         return saml_logout::proceed(request, logout).await;
     }
@@ -127,13 +137,13 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
 
 /// A parameter that has failed its check. The user can still log out, but the browser must not
 /// return to the app (RP-Initiated Logout 1.0, section 4).
-enum Refusal<'a> {
+enum ReturnError<'a> {
     InvalidHint,
     UnknownApp { address: &'a str },
     Unregistered { address: &'a str, app: &'a str },
 }
 
-impl Refusal<'_> {
+impl ReturnError<'_> {
     fn text(&self, language: Language) -> String {
         match self {
             Self::InvalidHint => language.text("logout-invalid-hint").to_owned(),
@@ -151,15 +161,17 @@ impl Refusal<'_> {
 fn return_address<'a>(
     params: &'a OidcLogoutRequest,
     app: Option<&'a SsoApp>,
-) -> Result<Option<String>, Refusal<'a>> {
+) -> Result<Option<String>, ReturnError<'a>> {
     let Some(address) = params.post_logout_redirect_uri.as_deref() else {
         return Ok(None);
     };
-    let registration = &app.ok_or(Refusal::UnknownApp { address })?.registration;
-    let location = params.location(registration).ok_or(Refusal::Unregistered {
-        address,
-        app: &registration.name,
-    })?;
+    let registration = &app.ok_or(ReturnError::UnknownApp { address })?.registration;
+    let location = params
+        .location(registration)
+        .ok_or(ReturnError::Unregistered {
+            address,
+            app: &registration.name,
+        })?;
     Ok(Some(location))
 }
 
@@ -172,7 +184,8 @@ const FORWARDED_PARAMETERS: [&str; 5] = [
     "ui_locales",
 ];
 
-/// Creates the page on which a user confirms a logout. Its form repeats the named parameters.
+/// Creates the page on which a user confirms a logout. Its form is posted to `to`, with the CSRF
+/// token and the values that this request has for `parameters`.
 pub(super) fn confirmation_page(
     request: &SsoHttpRequest,
     (to, parameters): (Url<'_>, &[&'static str]),
@@ -194,7 +207,7 @@ pub(super) fn confirmation_page(
 /// the app, or says why not.
 fn logged_out_response(
     page: Page,
-    next: Result<Option<String>, Refusal<'_>>,
+    next: Result<Option<String>, ReturnError<'_>>,
     app: Option<&SsoApp>,
 ) -> BrowserReply {
     let language = page.language;
@@ -207,10 +220,10 @@ fn logged_out_response(
     };
     match next {
         Ok(next) => BrowserReply::LoggedOut { next, page },
-        Err(refusal) => BrowserReply::LoggedOut {
+        Err(error) => BrowserReply::LoggedOut {
             next: None,
             page: page
-                .error(http::StatusCode::BAD_REQUEST, refusal.text(language))
+                .error(http::StatusCode::BAD_REQUEST, error.text(language))
                 .section(PageSection::default().lead(language.text("logout-advice"))),
         },
     }

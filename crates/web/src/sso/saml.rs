@@ -1,8 +1,14 @@
 //! The endpoints of the SAML identity provider. A login begins and ends here, and runs through
 //! `authorize` in between.
 //!
-//! Errors are shown to the user. If the app's request cannot be satisfied, the app also gets an
-//! unsigned error response.
+//! A login can fail in three ways:
+//!
+//! - [`refused`]: the request is invalid. Only the user sees the error.
+//! - [`unmet`]: the request demands what cannot be provided. The user sees the error, and can send
+//!   it on to the app as an unsigned response.
+//! - [`denied`]: the request is valid, but the user is not logged in to the app. The user sees why.
+//!
+//! In the last two cases, a passive request gets its error response at once, without a page.
 
 use axum::response::{IntoResponse as _, Response};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -15,7 +21,11 @@ use quorid_oidc::{
 use quorid_saml::{AuthnRequest, Certificate, Status, UnmetRequest, identity_provider};
 use quorid_service::{GrantError, SamlError, ServiceError, SessionUser, SsoApp};
 
-use super::{SsoHttpRequest, apps, authorize, pages::BrowserReply};
+use super::{
+    SsoHttpRequest, apps,
+    authorize::{self, is_passive},
+    pages::BrowserReply,
+};
 use crate::html::{
     page::{Page, PageForm, PageSection, non_empty},
     problem,
@@ -41,12 +51,14 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
     }
     let settings = app.as_ref().map(SsoApp::saml);
     let mut certificates = certificates(request);
-    let app_key_index = settings.as_ref().and_then(|app| {
-        certificates
+    if let Some(settings) = &settings
+        && let Some(index) = certificates
             .iter()
-            .position(|certificate| certificate.id() == app.key)
-    });
-    certificates.drain(..app_key_index.unwrap_or(0));
+            .position(|certificate| certificate.id() == settings.key)
+    {
+        // Omit the certificates that are older than the app's.
+        certificates.drain(..index);
+    }
     let xml = if certificates.is_empty() {
         None
     } else {
@@ -73,6 +85,7 @@ fn certificates(request: &SsoHttpRequest) -> Vec<&Certificate> {
         .collect()
 }
 
+/// Returns a document with the content type `kind`, or status 404 if there is none.
 fn document(kind: &'static str, text: Option<String>) -> Response {
     match text {
         Some(text) => ([(header::CONTENT_TYPE, kind)], text).into_response(),
@@ -161,15 +174,14 @@ pub(super) fn find_app(
     request: &SsoHttpRequest,
     text: &str,
 ) -> Result<Option<SsoApp>, ServiceError> {
-    let by_name = || Username::parse(text).ok().map(ObjectSelector::Username);
-    let named = text
-        .parse()
-        .ok()
-        .map(ObjectSelector::AccountId)
-        .or_else(by_name);
-    named.map_or(Ok(None), |selector| {
-        request.service().sso().saml_app_named(&selector)
-    })
+    let selector = if let Ok(id) = text.parse() {
+        ObjectSelector::AccountId(id)
+    } else if let Ok(name) = Username::parse(text) {
+        ObjectSelector::Username(name)
+    } else {
+        return Ok(None);
+    };
+    request.service().sso().saml_app_named(&selector)
 }
 
 /// Converts an `AuthnRequest` to an authorization request, and hands it to `authorize`. `consumer`
@@ -203,6 +215,7 @@ async fn log_in(
         return Ok(unmet(request, app, &authorization, &why));
     }
     authorization.acr_values = demands.contexts;
+    // `apply_levels` fails only for an `acr` claim marked as essential, which SAML does not have.
     app.apply_levels(&mut authorization)
         .expect("only an essential request fails");
     authorize::accept(request, authorization, app).await
@@ -251,10 +264,6 @@ fn fields(authorization: &AuthorizationRequest, xml: &str) -> Vec<(&'static str,
     fields
 }
 
-fn is_passive(authorization: &AuthorizationRequest) -> bool {
-    authorization.prompt.contains(&OidcPromptParameter::None)
-}
-
 /// Responds to a valid request that does not log the user in. After a passive request, the user
 /// returns to the app unauthenticated.
 pub(super) fn denied(
@@ -263,7 +272,7 @@ pub(super) fn denied(
     why: &str,
 ) -> BrowserReply {
     let sso = request.service().sso();
-    // python3-saml shows the message instead of the status.
+    // The message repeats the status, because python3-saml shows only the message.
     let text = "NoPassive: the user cannot be logged in without interaction.";
     if is_passive(authorization)
         && let Ok(xml) = sso.refuse_saml(&request.sso, authorization, Status::NoPassive, text)
@@ -300,7 +309,8 @@ pub(super) fn unmet(
         let command = format!("quorid app modify {name} --subject id|mail");
         advice = advice.setting("To send the app a different NameID", command);
     }
-    // `--saml-strict=false` does not help with a known level, which is always enforced.
+    // `levels` has the requested authentication contexts that are known at this app. These are
+    // always enforced, so `--saml-strict=false` helps only if there are none.
     if authorization.levels.is_empty() {
         let command = format!("quorid app modify {name} --saml-strict=false");
         advice = advice.setting("To ignore this part of the app's requests", command);

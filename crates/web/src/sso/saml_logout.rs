@@ -32,20 +32,19 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         return Ok(continue_by_get(request, &["SAMLResponse"]));
     }
     let keys = request.keys().await?;
-    // Continue the logout that the cookie has in progress. The browser comes with an app's
-    // response, or without one if the logout has just begun in the console.
-    let logout = session::logout(&request.headers)
+    let in_progress = session::logout(&request.headers)
         .and_then(|sealed| request.service().sso().open_logout(keys, sealed));
-    match logout.filter(|logout| logout.is_from_console || !response.is_empty()) {
-        // Whatever an app has answered, the next one is notified.
-        Some(mut logout) => {
-            logout.is_from_console = false;
-            logout.is_partial |= !reports_logout(&response);
-            proceed(request, logout).await
-        }
+    // The browser continues a logout with an app's response, or without one if the logout has just
+    // begun in the console.
+    let continued = in_progress.filter(|logout| logout.is_from_console || !response.is_empty());
+    let Some(mut logout) = continued else {
         // Apps without SAML logout link here.
-        None => Ok(BrowserReply::To(Url::Logout.into())),
-    }
+        return Ok(BrowserReply::To(Url::Logout.into()));
+    };
+    logout.is_from_console = false;
+    // Whatever an app has answered, the next one is notified.
+    logout.is_partial |= !reports_logout(&response);
+    proceed(request, logout).await
 }
 
 /// Repeats the request as a GET, because browsers send no cookies with a cross-site POST.
@@ -59,14 +58,17 @@ fn continue_by_get(request: &SsoHttpRequest, parameters: &[&str]) -> BrowserRepl
     BrowserReply::Next(Url::SamlLogout.with_query(query.finish()))
 }
 
-/// Ends the sessions that a verified request names. Otherwise the user confirms, because any web
-/// site can link to this endpoint.
+/// Handles a `LogoutRequest`. If it has a valid signature, the sessions that it names end at once.
+/// The browser's session, unless it is one of them, ends only after the user has confirmed, because
+/// any web site can link to this endpoint.
 async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
+    // `app` is the name for the audit log; empty until the app is identified.
     let reject = |app: &str, why: &dyn std::fmt::Display| {
         request.audit_denial("logout_request", app, why);
         let text = format!("the LogoutRequest is rejected: {why}");
         Ok(refused(request, &text))
     };
+    // Only a signature in the query of a GET is verified. A POST counts as unsigned.
     let query = if request.is_post {
         None
     } else {
@@ -109,10 +111,10 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let mut logout = SamlLogout::answering(&app, &logout_request, relay_state);
     let browser_session = session::stored(service, &request.headers)?;
     // The browser's own session ends only if it is a verified one, or if the user has confirmed.
-    if let Some(((cookie, cookie_text), browser_session)) = cookie.zip(browser_session.as_ref())
-        && verified_sessions
-            .iter()
-            .all(|session| session.id != browser_session.id)
+    // The confirmation form carries the CSRF token.
+    if let Some((cookie, cookie_text)) = cookie
+        && let Some(own) = &browser_session
+        && !verified_sessions.iter().any(|session| session.id == own.id)
     {
         let csrf_token = forms::csrf_token(cookie_text);
         if !login::passes_csrf_check(request, &csrf_token) {
@@ -155,19 +157,16 @@ pub(super) async fn proceed(
 ) -> Result<BrowserReply, ServiceError> {
     let sso = request.service().sso();
     let keys = request.keys().await?;
-    let (message, cookie) = match sso
-        .next_logout_request(&request.caller, keys, &mut logout)
-        .await?
-    {
-        Some(message) => (
-            Some(message),
-            session::logout_cookie(&sso.seal_logout(keys, &logout)),
-        ),
-        None => (
-            sso.logout_response(&request.caller, keys, &mut logout)
-                .await?,
-            session::expired_logout_cookie(),
-        ),
+    let caller = &request.caller;
+    let next_request = sso.next_logout_request(caller, keys, &mut logout).await?;
+    let (message, logout_cookie) = if next_request.is_some() {
+        // The cookie keeps the remaining steps until the browser is back from that app.
+        let cookie = session::logout_cookie(&sso.seal_logout(keys, &logout));
+        (next_request, cookie)
+    } else {
+        // No app is left. If a SAML app has begun the logout, it now gets its response.
+        let response = sso.logout_response(caller, keys, &mut logout).await?;
+        (response, session::expired_logout_cookie())
     };
     let language = request.language(None);
     let title = if logout.is_denied {
@@ -192,9 +191,9 @@ pub(super) async fn proceed(
     // since the logout began.
     let has_ended = session::token(&request.headers).is_some()
         && session::stored(request.service(), &request.headers)?.is_none();
-    Ok(reply.with_cookies(
-        [cookie]
-            .into_iter()
-            .chain(has_ended.then(session::expired_cookie)),
-    ))
+    let mut cookies = vec![logout_cookie];
+    if has_ended {
+        cookies.push(session::expired_cookie());
+    }
+    Ok(reply.with_cookies(cookies))
 }

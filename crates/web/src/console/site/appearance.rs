@@ -25,8 +25,8 @@ use crate::{
     url::Url,
 };
 
-/// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no
-/// colour of the site's own.
+/// The colour that `style.css` uses on light pages. A colour picker cannot be empty, so this value
+/// stands for no custom colour, and is stored as an empty text.
 const DEFAULT_COLOR: &str = "#1f5fa8";
 
 const DARK_LOGO: &str = "dark-logo";
@@ -45,7 +45,8 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     }
     let sso = visit.service().sso().availability()?;
     let cluster = visit.service().cluster().watch().borrow().clone();
-    if matches!(sso, SsoAvailability::Off)
+    let needs_setup = matches!(sso, SsoAvailability::Off);
+    if needs_setup
         && !cluster.leads()
         && let Some(leader) = cluster.leader_member()
     {
@@ -68,7 +69,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
             return Ok(page.error(StatusCode::SERVICE_UNAVAILABLE, why));
         }
     };
-    if matches!(sso, SsoAvailability::Off) {
+    if needs_setup {
         let help = "Saving sets up single sign-on at this URL. Apps and passkeys are bound to the URL, so avoid \
             changing it later.";
         let default_url = default_issuer(&visit.web);
@@ -96,7 +97,11 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     Ok(page)
 }
 
+/// Creates the form for the dark mode logo, which is offered only once there is a main logo.
 fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
+    if stored.logo.is_empty() {
+        return None;
+    }
     let remove = HtmlFormField::checkbox("remove-dark-logo", "Remove this logo", false);
     let form = PageForm::new(Url::Appearance, "Set the dark logo")
         .hidden("scheme", "dark")
@@ -104,7 +109,7 @@ fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
         .field((!stored.dark_logo.is_empty()).then_some(remove))
         .quiet();
     let lead = "Browsers in dark mode show it instead of the other logo.";
-    (!stored.logo.is_empty()).then(|| PageSection::new("Dark mode").lead(lead).form(form))
+    Some(PageSection::new("Dark mode").lead(lead).form(form))
 }
 
 /// The setting `url`, or else the console's origin.
@@ -116,6 +121,7 @@ fn default_issuer(web: &Web) -> String {
     web.url().unwrap_or_else(console_origin)
 }
 
+/// Creates the fields of the main form. After a rejected submission, they keep what was entered.
 fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
     let color = if stored.color.is_empty() {
         DEFAULT_COLOR
@@ -130,10 +136,10 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
         field("color", "Color of buttons and links", color).with_input(FormInputType::Color),
         HtmlFormField::file("logo", "New logo").with_help("PNG, JPEG, WebP or SVG, up to 64 KiB."),
     ];
-    fields.extend(
-        (!stored.logo.is_empty())
-            .then(|| HtmlFormField::checkbox("remove-logo", "Remove the logo", false)),
-    );
+    if !stored.logo.is_empty() {
+        let remove = HtmlFormField::checkbox("remove-logo", "Remove the logo", false);
+        fields.push(remove);
+    }
     for text in SiteText::ALL {
         let (label, help) = match text {
             SiteText::HelpContact => (
@@ -205,10 +211,14 @@ pub(crate) async fn save(
 /// are.
 fn parse_update(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, InvalidInput> {
     let form = &visit.form;
-    // `None` keeps the stored logo, and an empty file removes it.
-    let file = logo.map(|file| file.content.to_vec());
-    let removal = form.find("remove-logo").or(form.find("remove-dark-logo"));
-    let file = file.or(removal.map(|_| Vec::new()));
+    let wants_removal =
+        form.find("remove-logo").is_some() || form.find("remove-dark-logo").is_some();
+    // An empty file removes the stored logo, and `None` keeps it.
+    let file = match logo {
+        Some(upload) => Some(upload.content.to_vec()),
+        None if wants_removal => Some(Vec::new()),
+        None => None,
+    };
     let (logo, dark_logo) = if form.get("scheme") == "dark" {
         (None, file)
     } else {

@@ -46,8 +46,10 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
             .with_success("A backup is being made in each location. Reload this page to see it.");
     }
     let places = visit.web.all_servers().await?.site().places;
-    page.buttons
-        .extend((!places.is_empty()).then(|| ButtonForm::new(Url::Backups, "Back up now")));
+    if !places.is_empty() {
+        let button = ButtonForm::new(Url::Backups, "Back up now");
+        page.buttons.push(button);
+    }
     Ok(page
         .section(PageSection {
             title: None,
@@ -63,9 +65,7 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
             0 => vec!["none yet".to_owned()],
             ms => vec![visit.time(Time(ms)), format_size(place.bytes)],
         };
-        let missing_secret = place.lacks_secret.then_some(LACKS_SECRET);
-        let failure = Some(place.error.as_str()).filter(|error| !error.is_empty());
-        let archive = archive_problem(place, visit.service().time());
+        let problems = problems(visit, place);
         let recoverable = match recoverable_time_ms(place) {
             0 => String::new(),
             ms => visit.time(Time(ms)),
@@ -75,14 +75,7 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
             HtmlTableCell::text(&place.location),
             HtmlTableCell::lines(last),
             HtmlTableCell::text(&recoverable),
-            HtmlTableCell::lines(
-                failure
-                    .into_iter()
-                    .chain(missing_secret)
-                    .chain(archive.as_deref())
-                    .map(problem::sentence)
-                    .collect(),
-            ),
+            HtmlTableCell::lines(problems),
         ]
     });
     let head = &[
@@ -92,9 +85,9 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
         "Recoverable until",
         "Problems",
     ];
-    // A gap is the reason why the backups would not suffice after the loss of a host. Without any
-    // location, the empty table already says so.
+    // `backup_gap` says why the backups would not suffice after the loss of a host.
     let lead = match visit.web.backup_gap(places) {
+        // The empty table already says that there are no backups.
         Some(_) if places.is_empty() => String::new(),
         Some(gap) => problem::sentence(gap),
         None => {
@@ -108,6 +101,19 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
         .table(HtmlTable::new(head, empty, rows))
 }
 
+/// Returns a sentence for each problem of a backup location.
+fn problems(visit: &Visit, place: &BackupPlace) -> Vec<String> {
+    let failure = Some(place.error.as_str()).filter(|error| !error.is_empty());
+    let missing_secret = place.lacks_secret.then_some(LACKS_SECRET);
+    let archive = archive_problem(place, visit.service().time());
+    let problems = [failure, missing_secret, archive.as_deref()];
+    problems
+        .into_iter()
+        .flatten()
+        .map(problem::sentence)
+        .collect()
+}
+
 /// Shows or saves the form for schedule, key and bucket.
 pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     const TITLE: &str = "Backup settings";
@@ -118,8 +124,8 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut backups = stored.backups.clone().unwrap_or_default();
     backups.recipients = quorid_plans::backups::recipients(&stored);
     let mut generate_key = backups.recipients.is_empty();
-    let mut invalid = None;
-    let fields = fields(visit, &mut backups, &mut generate_key, &mut invalid);
+    let mut input_error = None;
+    let fields = fields(visit, &mut backups, &mut generate_key, &mut input_error);
     let form = PageForm::new(Url::BackupSettings, "Test and save").fields(fields);
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers, unless a server's configuration file overrides them. A backup \
@@ -137,9 +143,10 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         bucket_secret: visit.form.get(site::SECRET).trim().to_owned(),
         ..ChangeSiteRequest::default()
     };
-    if let Err((status, text)) = site::save(visit, &request, invalid).await? {
+    if let Err((status, text)) = site::save(visit, &request, input_error).await? {
         return Ok(page.error(status, text).into());
     }
+    // A new private key is stored nowhere, so this response must show it instead of redirecting.
     let Some((_, private)) = new_key_pair else {
         return Ok(Reply::To(Url::Backups.done("due")));
     };
@@ -154,12 +161,12 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
 }
 
 /// Creates the form's fields. If the form was submitted, also reads it into `backups` and
-/// `generate_key`, and stores an input error in `invalid`.
+/// `generate_key`, and stores an input error in `input_error`.
 fn fields(
     visit: &Visit,
     backups: &mut BackupSettings,
     generate_key: &mut bool,
-    invalid: &mut Option<String>,
+    input_error: &mut Option<String>,
 ) -> Vec<HtmlFormField> {
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     let has_access_key = !backups.access_key.is_empty();
@@ -167,13 +174,13 @@ fn fields(
         &mut bound,
         ("every", "Minutes between backups (a day if empty)"),
         &mut backups.every_minutes,
-        invalid,
+        input_error,
     );
     site::number(
         &mut bound,
         ("keep", "Backups to keep (7 if empty)"),
         &mut backups.keep,
-        invalid,
+        input_error,
     );
     bound.lines("recipients", "Public keys", &mut backups.recipients)
         .legend("Encryption")

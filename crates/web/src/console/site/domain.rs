@@ -1,8 +1,9 @@
 //! Web console page on which admins change the domain, and re-invite the users whom the change has
 //! locked out.
 //!
-//! Passkeys work only on the domain for which they were created. Users are *stranded* if none of
-//! their passkeys works on the domain, and *locked out* if they have no other MFA method either.
+//! Passkeys work only on the domain for which they were created. A user is locked out if none of
+//! their passkeys works on the domain, and they have no other MFA method. `StrandedUsers` lists the
+//! affected users, and the pending invitations that link to a previous domain.
 
 use std::time::Duration;
 
@@ -30,6 +31,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of users that one request invites, so that it does not time out.
 const INVITATIONS_MAX: usize = 25;
 
+/// Shows the overview, previews a change to the `url` in the query, or handles a submitted form.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(sso) = visit.web.issuer() else {
         return Ok(site::without_sso(visit, TITLE).unwrap_or_default().into());
@@ -95,9 +97,10 @@ async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_plans
 
 async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Result<Page> {
     let mut warnings = StrandedUsers::find(url, client).await?.warnings();
-    // `shared` has settings of this server's configuration file. A `url` there takes precedence,
-    // unless it comes from the table `fallback`.
-    if visit.web.shared.url.is_some() && !visit.web.shared.fallback.has_url {
+    // A `url` in this server's configuration file takes precedence over the new domain, unless it
+    // comes from the file's table `fallback`.
+    let config = &visit.web.shared;
+    if config.url.is_some() && !config.fallback.has_url {
         warnings.push("links keep the old domain until you remove the setting `url` from each server's configuration".to_owned());
     }
     let form = PageForm::new(Url::Domain, "Change the domain")
@@ -148,19 +151,22 @@ enum ProbeError {
 /// Checks that the new URL is reachable. Otherwise an admin could not undo the change in the
 /// console.
 async fn probe(visit: &Visit, current: &str, url: &str) -> Result<(), ProbeError> {
-    let mut issuer = OidcIssuerUrl::normalize(url)?;
+    let new = OidcIssuerUrl::normalize(url)?;
     let mut client = visit.web.http_client.clone().with_timeout(PROBE_TIMEOUT);
     let certificates = visit.service().certificates().stored();
-    if certificates.is_ok_and(|stored| stored.acme.is_some()) {
+    let uses_acme = certificates.is_ok_and(|stored| stored.acme.is_some());
+    let requested = if uses_acme {
         // With ACME, the new domain gets its certificate only after the change, so connect to the
         // new host but request the current URL.
         let current = OidcIssuerUrl::normalize(current)?;
-        let target = format!("{}:{}", issuer.host(), current.port());
+        let target = format!("{}:{}", new.host(), current.port());
         client = client.with_tls(client_config_probe()).with_target(&target);
-        issuer = current;
-    }
+        current
+    } else {
+        new
+    };
     client
-        .send(Request::get(issuer.url("/healthz")), Bytes::new())
+        .send(Request::get(requested.url("/healthz")), Bytes::new())
         .await?;
     Ok(())
 }
@@ -182,26 +188,27 @@ async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_plans::
     }
     let mut users = stranded.locked_out;
     // Inviting a user again resets their login methods, which would end the visitor's own session.
-    for visitor in users.extract_if(.., |user| user.id == visit.visitor.account.id.to_string()) {
+    let own_id = visit.visitor.account.id.to_string();
+    for visitor in users.extract_if(.., |user| user.id == own_id) {
         warnings.push(format!(
             "for yourself, run: quorid mfa reset {} --link",
             visitor.login_name
         ));
     }
     let mut invited = 0;
-    let mut users = users.into_iter();
+    let mut remaining = users.into_iter();
     while invited < INVITATIONS_MAX
-        && let Some(user) = users.next()
+        && let Some(user) = remaining.next()
     {
         match user.invite_again(client).await? {
             Ok(()) => invited += 1,
             Err(why) => warnings.push(format!("`{}` was not invited: {why}", user.login_name)),
         }
     }
-    if users.len() > 0 {
+    if remaining.len() > 0 {
         warnings.push(format!(
             "{} more users have not been invited yet: go back and repeat this step, or run quorid sso reinvite",
-            users.len()
+            remaining.len()
         ));
     }
     Ok(base_page()

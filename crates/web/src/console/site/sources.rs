@@ -30,7 +30,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
         let settings = source.settings.as_ref()?;
         Some(vec![
             HtmlTableCell::link(&settings.name, Url::Source(&settings.name)),
-            HtmlTableCell::text(kind(settings)),
+            HtmlTableCell::text(type_label(settings)),
             HtmlTableCell::badge(status(source, settings)),
             HtmlTableCell::text(last_success(visit, source)),
         ])
@@ -61,7 +61,7 @@ pub(crate) async fn show(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
             (result, Url::Source(&settings.name).into())
         }
         action @ ("pause" | "resume") => {
-            // A source must be pausable while its servers are down.
+            // Skip the connection test, so that a source can be paused while its servers are down.
             let request = SetSourceRequest {
                 settings: Some(SourceSettings {
                     paused: action == "pause",
@@ -84,7 +84,7 @@ fn page(visit: &Visit, source: &Source, settings: &SourceSettings) -> Page {
         |label, action: &str| ButtonForm::new(Url::Source(name), label).hidden(ACTION, action);
     let mut page = Page::new(name).with_success(success_message(visit));
     page.badges.push(status(source, settings));
-    if source.pending_request != 0 {
+    if is_running(source) {
         page = page
             .lead("A sync or preview is running. Refresh this page to see its result.")
             .button("Refresh", Url::Source(name));
@@ -99,7 +99,7 @@ fn page(visit: &Visit, source: &Source, settings: &SourceSettings) -> Page {
     });
     let interval = Language::ENGLISH.duration(u64::from(source.interval_minutes) * 60_000);
     let mut facts = PageSection::default()
-        .fact("Type", kind(settings))
+        .fact("Type", type_label(settings))
         .fact("Interval", interval)
         .fact("Last success", last_success(visit, source));
     if let Some(ldap) = &settings.ldap {
@@ -158,7 +158,8 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     let preview = unapplied_preview(&source);
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     if let Some(losses) = preview.map(|run| run.losses).filter(|losses| *losses > 0) {
-        // The value is the number that the admin saw, so a later preview cannot raise it.
+        // The checkbox submits the number that the admin saw, so a later preview cannot raise what
+        // they approve.
         let label = format!(
             "Approve the number of users who will lose access or regain a role, as previewed: \
             {losses}"
@@ -190,6 +191,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     if !visit.is_form() {
         return Ok(page.into());
     }
+    // An unchecked box sends no field, which approves nobody.
     let Ok(approve) = visit.form.find("approve").map_or(Ok(0), str::parse) else {
         let text = "Nothing was changed. The approved number of users is not a valid number.";
         return Ok(page.invalid_input(text).into());
@@ -283,7 +285,7 @@ fn success_message(visit: &Visit) -> &'static str {
     }
 }
 
-fn kind(settings: &SourceSettings) -> &'static str {
+fn type_label(settings: &SourceSettings) -> &'static str {
     if settings.ldap.is_some() {
         "LDAP"
     } else {
@@ -291,9 +293,14 @@ fn kind(settings: &SourceSettings) -> &'static str {
     }
 }
 
+/// Whether a sync or preview was requested, and the leader has not reported its result yet.
+fn is_running(source: &Source) -> bool {
+    source.pending_request != 0
+}
+
 fn status(source: &Source, settings: &SourceSettings) -> Badge {
     match &source.last_run {
-        _ if source.pending_request != 0 => Tone::Plain.badge("running"),
+        _ if is_running(source) => Tone::Plain.badge("running"),
         _ if settings.paused => Tone::Plain.badge("paused"),
         _ if source.overdue => Tone::Bad.badge("overdue"),
         Some(run) if run.error.is_empty() => Tone::Good.badge("ok"),

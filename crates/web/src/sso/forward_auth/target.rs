@@ -1,8 +1,11 @@
 //! The URL that a browser has requested from a reverse proxy.
 //!
-//! A browser can forge any of these headers that the proxy does not set. So the URL only selects
-//! which of the app's registered hosts a login returns to. Access depends on the cookie and on the
-//! app name in the proxy's configuration.
+//! The proxy passes it in headers, and a browser can forge any of them that the proxy does not set.
+//! So the URL only selects which of the app's registered hosts a login returns to. Access depends
+//! on the cookie and on the app name in the proxy's configuration.
+//!
+//! A *callback* is a redirect URI that ends in `CALLBACK`. The part before that is the URL of the
+//! application's *start page*.
 
 use http::HeaderMap;
 use quorid_directory::app::PROXY_CALLBACK as CALLBACK;
@@ -58,10 +61,10 @@ impl Target {
     }
 
     /// Repairs the origin if it is that of the issuer: a proxy in front of this server has then
-    /// overwritten the forwarded host. That is possible only if all of the app's callbacks have the
-    /// same origin.
+    /// overwritten the forwarded host. The original can be inferred only if all of the app's
+    /// callbacks have the same origin; otherwise nothing changes.
     pub(super) fn restore_host(&mut self, issuer: &str, redirect_uris: &[String]) {
-        let mut origins = homes(redirect_uris).map(|(home, _)| home.origin);
+        let mut origins = start_pages(redirect_uris).map(|(page, _)| page.origin);
         if Self::parse(issuer).is_some_and(|issuer| issuer.origin == self.origin)
             && let Some(first) = origins.next()
             && origins.all(|origin| origin == first)
@@ -73,10 +76,13 @@ impl Target {
     /// Selects a redirect URI on this host. Prefers one whose start page is a prefix of the
     /// requested path, and then the shortest.
     pub(super) fn callback<'a>(&self, redirect_uris: &'a [String]) -> Option<&'a str> {
-        homes(redirect_uris)
-            .filter(|(home, _)| home.origin == self.origin)
-            // `false` sorts first, so the start pages that are a prefix win.
-            .min_by_key(|(home, _)| (!self.path.starts_with(&home.path), home.path.len()))
+        start_pages(redirect_uris)
+            .filter(|(page, _)| page.origin == self.origin)
+            .min_by_key(|(page, _)| {
+                // `false` sorts before `true`.
+                let is_elsewhere = !self.path.starts_with(&page.path);
+                (is_elsewhere, page.path.len())
+            })
             .map(|(_, uri)| uri)
     }
 
@@ -104,12 +110,12 @@ impl Target {
 }
 
 /// Start page of the app with this redirect URI.
-pub(super) fn home(callback: &str) -> String {
+pub(super) fn start_page(callback: &str) -> String {
     format!("{}/", callback.trim_end_matches(CALLBACK))
 }
 
 /// Start pages of an app, each with its redirect URI.
-fn homes(redirect_uris: &[String]) -> impl Iterator<Item = (Target, &str)> {
+fn start_pages(redirect_uris: &[String]) -> impl Iterator<Item = (Target, &str)> {
     let callbacks = redirect_uris.iter().filter(|uri| uri.ends_with(CALLBACK));
-    callbacks.filter_map(|uri| Some((Target::parse(&home(uri))?, uri.as_str())))
+    callbacks.filter_map(|uri| Some((Target::parse(&start_page(uri))?, uri.as_str())))
 }
