@@ -182,9 +182,12 @@ pub(super) async fn next_connection(
     }
 }
 
+/// Whether this host may name its clients' addresses. Unlike for limits, the other hosts in an IPv6
+/// balancer's `/64` network do not count as the balancer.
 fn is_balancer(balancers: &[IpNetwork], address: SocketAddr) -> bool {
-    let source = SourceAddress::from_ip(address.ip());
-    balancers.iter().any(|network| network.has(source))
+    balancers
+        .iter()
+        .any(|network| network.contains(address.ip()))
 }
 
 fn concerns_one_connection(error: &io::Error) -> bool {
@@ -494,6 +497,27 @@ async fn answer_plainly(mut io: BoxedIo, answer: &[u8]) {
             && bytes_left > read
         {
             bytes_left -= read;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_listed_addresses_are_load_balancers() {
+        for (network, address, expected) in [
+            ("2001:db8::7", "[2001:db8::7]:1", true),
+            ("2001:db8::7", "[2001:db8::8]:1", false),
+            ("2001:db8::/112", "[2001:db8::1:8]:1", false),
+            ("2001:db8::/64", "[2001:db8::1:8]:1", true),
+            ("192.0.2.7", "[::ffff:192.0.2.7]:1", true),
+            ("192.0.2.7", "192.0.2.8:1", false),
+        ] {
+            let balancers: [IpNetwork; 1] = [network.parse().expect("a network")];
+            let is_trusted = is_balancer(&balancers, address.parse().expect("an address"));
+            assert_eq!(is_trusted, expected, "{address} in {network}");
         }
     }
 }
