@@ -204,7 +204,7 @@ struct DirectoryChangeJson<'a> {
     address: &'a str,
     done: &'static str,
     /// Kind of the changed object: `account` or `group`. For a change of the directory as a whole:
-    /// `settings`, `attribute`, `level`, `reserved name`, `certificates` or `restore`.
+    /// `settings`, `attribute`, `level`, `reserved name`, `certificates`, `sso` or `restore`.
     kind: &'static str,
     id: &'a str,
     display_name: &'a str,
@@ -283,6 +283,7 @@ fn kind(name: &str) -> &'static str {
         "settings" => "settings",
         "level" => "level",
         "certificates" => "certificates",
+        "sso" => "sso",
         "restore" => "restore",
         _ => "account",
     }
@@ -339,11 +340,9 @@ pub(crate) fn summary(change: &Change) -> String {
     let done = action(change);
     // For a change of the directory as a whole, `name` already says what kind of thing changed.
     match kind(&change.name) {
-        "settings" | "level" | "reserved name" => format!("{name} {done}"),
+        "settings" | "level" | "reserved name" | "sso" => format!("{name} {done}"),
         "certificates" => format!("{name} revoked"),
         "restore" => format!("{name} restored from a backup"),
-        // `kind` has no case for the single sign-on settings, and takes them for an account.
-        _ if change.name == "sso" => format!("{name} {done}"),
         kind => format!("{kind} {name} {done}"),
     }
 }
@@ -556,6 +555,17 @@ mod tests {
         assert_eq!(json["attributes"][0]["before"][0], "+351 21");
         assert_eq!(json["members"][0]["added"], true);
         assert_eq!(json.get("reverts"), None);
+    }
+
+    #[test]
+    fn a_change_of_single_sign_on_has_its_own_kind() {
+        let change = Change {
+            name: "sso".to_owned(),
+            display_name: "single sign-on".to_owned(),
+            ..Change::default()
+        };
+        assert_eq!(DirectoryChangeJson::new(&change).kind, "sso");
+        assert_eq!(summary(&change), "single sign-on changed");
     }
 
     #[test]
