@@ -10,7 +10,7 @@ use futures_util::StreamExt as _;
 use quorid_api::{
     AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
     proto::{
-        EndChange, TokenChange,
+        EndChange, ListHistoryResponse, TokenChange,
         change::{Done, Password},
     },
 };
@@ -139,32 +139,14 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
     };
     let mut page_token = String::new();
     let mut is_first = true;
-    // Set once a UUID was rejected as that of an account, and is taken for that of a group.
-    let mut account_rejection = None;
     while remaining > 0 {
         let page_size = u32::try_from(remaining).map_or(PAGE_SIZE_MAX, |n| n.min(PAGE_SIZE_MAX));
         let client = &context.client;
-        let listing = client.list_history(&object, page_size, &page_token, read);
-        let page = match listing.await {
-            // No account has this UUID. It may be that of a group, so the request is repeated for
-            // the group.
-            Err(Error::Rejected(rejection))
-                if matches!(
-                    rejection.reason,
-                    Reason::AccountNotFound | Reason::WrongKind
-                ) && let HistoryOf::Account(AccountName::Id(id)) = object =>
-            {
-                object = HistoryOf::Group(GroupName::Id(id));
-                account_rejection = Some(rejection);
-                continue;
-            }
-            // If the request for the group fails too, the error for the account is reported,
-            // because a UUID is more often that of an account.
-            Err(error) => {
-                return Err(account_rejection.map_or_else(|| error.into(), CommandFailure::from));
-            }
-            Ok(page) => page,
+        let token = page_token.as_str();
+        let list = move |of: HistoryOf| async move {
+            client.list_history(&of, page_size, token, read).await
         };
+        let page = history_page(&mut object, list).await?;
         for change in &page.changes {
             let json = DirectoryChangeJson::new(change);
             context
@@ -182,6 +164,35 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
         }
     }
     context.out.flush()
+}
+
+/// Requests one page of the history of `object` with `list`. If no account has its UUID but a group
+/// does, `object` becomes that group.
+async fn history_page<F>(
+    object: &mut HistoryOf,
+    list: impl Fn(HistoryOf) -> F,
+) -> Result<ListHistoryResponse, Error>
+where
+    F: Future<Output = Result<ListHistoryResponse, Error>>,
+{
+    let result = list(object.clone()).await;
+    let is_no_account = matches!(
+        &result,
+        Err(Error::Rejected(rejection))
+            if matches!(rejection.reason, Reason::AccountNotFound | Reason::WrongKind)
+    );
+    let HistoryOf::Account(AccountName::Id(id)) = *object else {
+        return result;
+    };
+    if !is_no_account {
+        return result;
+    }
+    *object = HistoryOf::Group(GroupName::Id(id));
+    match list(object.clone()).await {
+        // The error for the account is reported, because a UUID is more often that of an account.
+        Err(Error::Rejected(_)) => result,
+        group_result => group_result,
+    }
 }
 
 /// Parses the name of an account or group on the command line: a username, `group:` with the name
@@ -450,7 +461,9 @@ fn describe_values(change: &AttributeChange) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorid_api::proto::MemberChange;
+    use std::{collections::BTreeMap, future::ready};
+
+    use quorid_api::{Code, Rejected, proto::MemberChange};
     use uuid::Uuid;
 
     use super::*;
@@ -566,6 +579,32 @@ mod tests {
         };
         assert_eq!(DirectoryChangeJson::new(&change).kind, "sso");
         assert_eq!(summary(&change), "single sign-on changed");
+    }
+
+    #[tokio::test]
+    async fn a_later_page_of_a_group_reports_its_own_error() {
+        let rejected = |reason| {
+            Error::Rejected(Rejected {
+                code: Code::NotFound,
+                reason,
+                message: String::new(),
+                metadata: BTreeMap::new(),
+            })
+        };
+        let id = Uuid::from_u128(1);
+        let mut object = HistoryOf::Account(AccountName::Id(id));
+        let first = history_page(&mut object, |of| match of {
+            HistoryOf::Account(_) => ready(Err(rejected(Reason::AccountNotFound))),
+            HistoryOf::Group(_) => ready(Ok(ListHistoryResponse::default())),
+        });
+        first.await.expect("the group's first page");
+        assert_eq!(object, HistoryOf::Group(GroupName::Id(id)));
+
+        let second = history_page(&mut object, |_| ready(Err(rejected(Reason::GroupNotFound))));
+        let Err(Error::Rejected(rejection)) = second.await else {
+            panic!("the second page was not rejected");
+        };
+        assert_eq!(rejection.reason, Reason::GroupNotFound);
     }
 
     #[test]
