@@ -127,15 +127,16 @@ async fn each_list_and_count_has_one_type_of_account() {
 async fn a_deletion_returns_to_the_list_of_the_account_and_updates_the_count() {
     let console = Console::start().await;
     assert!(console.get("/accounts").await.contains("2 total"));
-    for (name, list) in [("backup-job", "service-accounts"), ("ben-okri", "accounts")] {
+    for (name, list) in [
+        ("backup-job", "service-accounts?done=deleted"),
+        ("upstream-idp", "providers?done=removed"),
+        ("ben-okri", "accounts?done=deleted"),
+    ] {
         let mut accounts = console.accounts().await.into_iter();
         let account = accounts.find(|account| account.login_name == name);
         let path = format!("/accounts/{}/delete", account.expect(name).id);
         let deleted = console.post(&path, "").await;
-        assert_eq!(
-            header(&deleted, "location"),
-            format!("/console/{list}?done=deleted")
-        );
+        assert_eq!(header(&deleted, "location"), format!("/console/{list}"));
     }
     assert!(console.get("/accounts").await.contains("1 total"));
 }

@@ -3,8 +3,8 @@
 use http::StatusCode;
 use quorid_api::Draft;
 use quorid_directory::{
-    DESCRIPTION, DISABLED, LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision,
-    delegation::Review, is_oauth_client,
+    AccountType, DESCRIPTION, DISABLED, LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector,
+    Revision, delegation::Review, is_oauth_client,
 };
 use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, PasswordChange, ServiceError};
@@ -364,6 +364,10 @@ pub(crate) async fn delete(
 ) -> Result<Reply, ServiceError> {
     let object = visit.reader().await?.find(selector)?;
     visit.delete(selector.clone(), version(visit)).await?;
+    // Only admins can delete a provider, so the visitor may see their list.
+    if object.as_ref().and_then(AccountType::from_object) == Some(AccountType::Provider) {
+        return Ok(Reply::To(Url::Providers.done("removed")));
+    }
     let list = if is_app_page(visit) {
         Url::AllApps
     } else {
