@@ -182,8 +182,15 @@ impl ScimFilterConverter<'_> {
                     match_none()
                 }
             }
-            // Every list that has values has a primary one: its first.
-            _ if is_typed && path.is_sub("primary") => present(row),
+            // Every list that has values has a primary one: its first. The directory has no filter
+            // for the other entries.
+            Some((op, value)) if is_typed && path.is_sub("primary") => {
+                if op != CompareOp::Equal || !text(value).eq_ignore_ascii_case("true") {
+                    let why = "the only supported comparison for \"primary\" is eq true";
+                    return Err(ScimError::invalid_filter(why.to_owned()));
+                }
+                present(row)
+            }
             None => present(row),
             Some((op, value)) => match path.sub.as_deref() {
                 Some(sub) if !sub.eq_ignore_ascii_case(VALUE) && !has_sub_attribute(row, sub) => {
@@ -212,7 +219,10 @@ impl ScimFilterConverter<'_> {
                 sub: Some(path.attribute.clone()),
                 ..AttributePath::default()
             };
-            if let Some((CompareOp::NotEqual, value)) = comparison {
+            // `primary ne true` asks for the other entries, not for a list without a primary one.
+            if let Some((CompareOp::NotEqual, value)) = comparison
+                && !sub_attribute.is_sub("primary")
+            {
                 return self
                     .row_filter(row, &sub_attribute, Some((CompareOp::Equal, value)))
                     .map(not);

@@ -284,6 +284,7 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
             "ana",
         ),
         ("/Users", "emails[type eq \"home\"].value pr".to_owned(), ""),
+        ("/Users", "emails[primary eq true]".to_owned(), "ana"),
         ("/Users", "active eq false".to_owned(), "ben"),
         (
             "/Users",
@@ -337,6 +338,8 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
     }
     for (filter, kind) in [
         ("userName eq ana", "invalidFilter"),
+        ("emails[primary eq false]", "invalidFilter"),
+        ("emails[primary ne true]", "invalidFilter"),
         ("colour eq \"red\"", "invalidFilter"),
         ("password eq \"open millet\"", "invalidFilter"),
     ] {
