@@ -239,7 +239,8 @@ impl ScimFilterConverter<'_> {
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
         // The comparison is either in the brackets or after the path. Only the id, which is the
-        // sub-attribute `value`, can be compared. If a path has both, the brackets are ignored.
+        // sub-attribute `value`, can be compared. If a path has both, one entry must meet both.
+        let brackets = comparison.and(path.condition.as_deref());
         let (comparison, compares_id) = match (path.condition.as_deref(), comparison) {
             // This `path` is the one inside the brackets.
             (Some(Condition::Compared { path, op, value }), None) => (
@@ -256,7 +257,7 @@ impl ScimFilterConverter<'_> {
                 let Ok(id) = text(value).parse::<ObjectId>() else {
                     return Ok(match_none());
                 };
-                Ok(match resource_type {
+                let membership = match resource_type {
                     ScimResourceType::User => SearchFilter::MemberOf {
                         group: id,
                         at_any_depth: true,
@@ -265,10 +266,37 @@ impl ScimFilterConverter<'_> {
                         member: id,
                         at_any_depth: false,
                     },
-                })
+                };
+                let Some(condition) = brackets else {
+                    return Ok(membership);
+                };
+                let in_brackets = self.entry_filter(id, condition)?;
+                Ok(SearchFilter::And(vec![in_brackets, membership]))
             }
             _ => Err(self.unsupported(path)),
         }
+    }
+
+    /// Creates a filter that matches everything if the entry of `members` or `groups` with this id
+    /// meets the condition, and otherwise nothing.
+    fn entry_filter(&self, id: ObjectId, condition: &Condition) -> Result<SearchFilter, ScimError> {
+        convert(condition, &|path, comparison| {
+            let is_value = path.attribute.eq_ignore_ascii_case(VALUE);
+            let is_id = |value: &Json| {
+                text(value)
+                    .parse::<ObjectId>()
+                    .is_ok_and(|other| other == id)
+            };
+            let is_met = match comparison {
+                None if is_value => true,
+                Some((CompareOp::Equal, value)) if is_value => is_id(value),
+                Some((CompareOp::NotEqual, value)) if is_value => !is_id(value),
+                // The type of the entry is not known here, and the id already identifies it.
+                Some((CompareOp::Equal, _)) if path.attribute.eq_ignore_ascii_case("type") => true,
+                _ => return Err(self.unsupported(path)),
+            };
+            Ok(if is_met { match_all() } else { match_none() })
+        })
     }
 
     /// Creates a filter for `meta.resourceType`, `meta.created` or `meta.lastModified`.

@@ -319,6 +319,21 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
             "",
         ),
         ("/Groups", format!("members eq \"{ana}\""), "staff"),
+        (
+            "/Groups",
+            format!("members[value eq \"{ana}\"].value eq \"{ana}\""),
+            "staff",
+        ),
+        (
+            "/Groups",
+            format!("members[value eq \"{staff}\"].value eq \"{ana}\""),
+            "",
+        ),
+        (
+            "/Groups",
+            format!("members[type eq \"User\"].value eq \"{ana}\""),
+            "staff",
+        ),
         ("/Groups", format!("members[value eq \"{staff}\"]"), "all"),
     ] {
         let found = client.found(&filtered(path, &filter)).await;
