@@ -102,7 +102,8 @@ impl Plan {
         if self.waiting.is_empty() {
             return 0;
         }
-        // `approval` is the number that `--approve` needs: the users who lose access, plus these.
+        // The report adds this to the losses, and that sum must reach `approval` to release the
+        // gains. `waiting.len()` may not do so, because the losses were counted again since.
         self.approval.saturating_sub(self.losses.len())
     }
 
