@@ -691,9 +691,8 @@ impl Caller {
         let is_account = target.kind.is_account();
         let by_role = match self {
             Self::Admin => return Ok(AccessLevel::Admin),
-            // The next two arms keep a service from changing its own attributes, and user managers
-            // from changing them. Either could silently stop provisioning to an app, or enable an
-            // identity provider.
+            // Neither an admin-only service itself nor a user manager may change its attributes.
+            // Either could silently stop provisioning to an app, or enable an identity provider.
             _ if is_admin_only(target) && self.is(&target.id) => {
                 return Ok(AccessLevel::Password);
             }

@@ -177,7 +177,8 @@ impl Acme {
         if !self.is_interrupted() {
             self.attempts.count = self.attempts.count.saturating_add(1);
             self.attempts.error.clear();
-            // Set in advance, so that the back-off also applies if the leader dies in this attempt.
+            // Set in advance, so that the back-off also applies if the leader dies before it has
+            // stored an order. Once there is one, the next leader continues it at once.
             self.attempts.retry_at = now.after(self.backoff_ms());
         }
     }
