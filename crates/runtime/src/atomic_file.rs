@@ -78,8 +78,8 @@ impl AtomicFileWriter {
         };
         // `target` is `None` for an open file of a process, such as `/dev/stdout`.
         let target = resolve_links(path).map_err(io_error)?;
-        // Like a regular file, a block device has content that could be lost. It is reported as
-        // `Exists`, because a caller may respond to `Special` by writing to the path directly.
+        // Like a regular file, a block device has content that could be lost. Without `replace`, it
+        // is reported as `Exists`, because a caller may respond to `Special` by writing to it.
         let has_content = |file_type: fs::FileType| {
             file_type.is_block_device() || (file_type.is_file() && target.is_some())
         };
