@@ -4,8 +4,8 @@
 //! A *lockout* is the request that keeps one user from logging in. It is a *termination* if the
 //! source says that the user has left, rather than just no longer listing them.
 //!
-//! An `Err` interrupts the run. If the server only rejects one request, the run continues, and
-//! returns that error in [`Outcome::failure`].
+//! An `Err` interrupts the run. If the server only rejects one request, the run continues. A
+//! rejected revocation is returned in [`Outcome::failure`]; other rejections go to the report.
 
 use std::mem::{replace, take};
 
@@ -48,7 +48,7 @@ pub struct Outcome {
 struct Failures {
     /// The server rejected a lockout.
     lockout: Option<Error>,
-    /// The server rejected a change that takes members out of a group.
+    /// The server rejected a change that takes members out of a group, or a replica's marker.
     member_removal: Option<Error>,
     /// The server rejected the removal of attribute values.
     withdrawal: Option<Error>,
