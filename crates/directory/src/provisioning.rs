@@ -78,7 +78,7 @@ impl Protocol {
     }
 
     /// The attribute of apps with the target's URL.
-    pub const fn address(self) -> AttributeNumber {
+    pub const fn url_attribute(self) -> AttributeNumber {
         match self {
             Self::Scim => SCIM_ADDRESS,
             Self::Webhook => WEBHOOK_ADDRESS,
@@ -88,7 +88,7 @@ impl Protocol {
 
 /// Whether a service has a SCIM target or a webhook endpoint.
 pub(crate) fn has_provisioning_target(service: &DirectoryObject) -> bool {
-    let has_address = |protocol: &Protocol| service.has(protocol.address());
+    let has_address = |protocol: &Protocol| service.has(protocol.url_attribute());
     Protocol::ALL.iter().any(has_address)
 }
 

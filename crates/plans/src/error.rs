@@ -92,9 +92,9 @@ impl Error {
     }
 
     /// Whether an import rejects only the current line, and continues. For a permission error,
-    /// it does so only if `rejects_denied` is set.
-    pub(crate) fn rejects_one_line(&self, rejects_denied: bool) -> bool {
-        self.concerns_one_object() || (rejects_denied && self.is_denied())
+    /// it does so only if `skips_denied` is set.
+    pub(crate) fn rejects_one_line(&self, skips_denied: bool) -> bool {
+        self.concerns_one_object() || (skips_denied && self.is_denied())
     }
 
     /// Whether a sync must stop. It continues if only one object is rejected or denied.

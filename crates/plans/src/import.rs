@@ -57,7 +57,7 @@ pub struct Import {
     /// members.
     pub creates_groups: bool,
     /// Whether a permission error rejects only its line. Otherwise it stops the import.
-    pub rejects_denied: bool,
+    pub skips_denied: bool,
 }
 
 /// A line to import.
@@ -126,7 +126,7 @@ impl Import {
                 .await?;
             importer.leave_out_namesakes(&mut remainder.groups);
             report.begin_groups();
-            report.pass_over(remainder.ignored);
+            report.report_ignored_items(remainder.ignored);
             self.run_groups(remainder.groups, report).await?;
         }
         let rejected = take(&mut memberships.rejected);

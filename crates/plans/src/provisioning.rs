@@ -25,7 +25,7 @@ const NAMED_MAX: usize = 10;
 /// Requested properties of a new target.
 #[derive(Debug)]
 pub struct TargetSpec {
-    /// Name or id of its app. A webhook gets a service account if there is none.
+    /// Name or id of its app, which is a service account. For a webhook, a missing app is created.
     pub app: String,
     /// How changes are sent.
     pub protocol: Protocol,
@@ -45,8 +45,9 @@ impl TargetSpec {
         Ok(address.to_string())
     }
 
-    /// Adds the target with its token or secret, and a webhook with its `header`, which may be
-    /// empty. Nothing is sent before the secret is set, which is the last step.
+    /// Adds the target. `secret` is the SCIM token or the webhook's secret. `header` is for
+    /// webhooks, and may be empty. Nothing is sent before the secret is set, which is the last
+    /// step.
     pub async fn add(&self, secret: &str, header: &str, client: &Client) -> Result<Receiver> {
         let protocol = self.protocol;
         let address = self.checked_address("address")?;
@@ -59,9 +60,9 @@ impl TargetSpec {
             return Err(Error::invalid(why).hint("quorid sso init --help"));
         }
         self.prepare_app(client).await?;
-        let app = AccountName::meant_by(&self.app);
+        let app = self.app_account();
         let names = Names::read(client, Read::Stale).await?;
-        let address_attribute = names.by_number(protocol.address());
+        let address_attribute = names.by_number(protocol.url_attribute());
         let mut edits = vec![AttributeEdit::replace(address_attribute, [address])];
         if protocol == Protocol::Scim {
             for (number, values) in options {
@@ -80,8 +81,13 @@ impl TargetSpec {
         Ok(send(Control::Secret(secret.to_owned())).await?)
     }
 
-    /// Rejects an app that already has a target for this protocol. For a webhook, creates the
-    /// service account if it is missing.
+    /// Parses `app` as an id if it is a UUID, and otherwise as a name.
+    fn app_account(&self) -> AccountName {
+        AccountName::meant_by(&self.app)
+    }
+
+    /// Rejects an app that already has a target for this protocol. For a webhook, creates the app
+    /// if it is missing.
     async fn prepare_app(&self, client: &Client) -> Result {
         let Self { app, protocol, .. } = self;
         // A target without a secret does not count: an earlier `add` ended before its last step,
@@ -89,15 +95,15 @@ impl TargetSpec {
         let is_complete = |target: &Receiver| {
             target.protocol == protocol.as_str() && target.state != State::NoSecret.as_str()
         };
-        match client.receivers(Some(&AccountName::meant_by(app))).await {
+        match client.receivers(Some(&self.app_account())).await {
             Ok(targets) if targets.iter().any(is_complete) => Err(Error::invalid(format!(
                 "{app} already has a {protocol} endpoint"
             ))
             .hint(format!("quorid provisioning secret {app}"))
             .hint(format!("quorid modify {app} --set {protocol}_address=URL"))),
             Ok(_) => Ok(()),
-            // Never create one for SCIM: a misspelled app would be open to everyone, and so receive
-            // all users.
+            // Create a missing app only for a webhook. A new app has no access restrictions, so
+            // with SCIM a typo in its name would provision every user.
             Err(ApiError::Rejected(why))
                 if why.reason == Reason::AccountNotFound && *protocol == Protocol::Webhook =>
             {
@@ -111,7 +117,7 @@ impl TargetSpec {
     /// Tests the added target if it uses SCIM, and returns what the admin should know.
     pub async fn warnings(&self, client: &Client) -> Result<Vec<String>> {
         let mut warnings = Vec::new();
-        let app = AccountName::meant_by(&self.app);
+        let app = self.app_account();
         if self.protocol == Protocol::Scim {
             let findings = client
                 .examine_receiver(&app, self.protocol.as_str())

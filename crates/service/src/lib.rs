@@ -73,7 +73,7 @@ pub use self::{
         ServerStateChecksums, ServerStatusWithChecksums, SettingValue,
         invitations::{
             Exchange, InvitationId, InvitationStatusForInvitee, Invitations, InviteCommandMessage,
-            PendingInviteeRequest,
+            InviteeRequest,
         },
     },
     engine::audit::Audit,

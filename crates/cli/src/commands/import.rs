@@ -274,7 +274,7 @@ pub(crate) async fn import_lines(
         in_flight,
         update: columns.update,
         creates_groups: true,
-        rejects_denied: false,
+        skips_denied: false,
     };
     let report = ImportReporter::new(context.out, &origin, rejected, import_options.dry_run)?;
     let mut report = Recorder::new(report, &import);

@@ -307,7 +307,7 @@ async fn remove(selection: Selection, context: &Context) -> CommandResult {
     for target in &targets {
         if let Some(protocol) = Protocol::parse(&target.protocol) {
             // A target is removed by clearing its URL in the app's service account.
-            let attribute = names.by_number(protocol.address());
+            let attribute = names.by_number(protocol.url_attribute());
             change.edits.push(AttributeEdit::clear(attribute));
         }
     }

@@ -104,7 +104,7 @@ pub enum Operation {
     Delegation(delegation::Step),
     /// Runs the earliest scheduled task, such as the expiry of a membership, if it is due. Only
     /// servers propose this operation; clients cannot.
-    PassDeadline,
+    RunDueTask,
     /// Pauses, resumes or otherwise controls provisioning or webhooks for an app.
     ControlTarget(ControlRequest),
     /// Stores the progress of provisioning or webhooks for an app. Only servers propose this
@@ -112,7 +112,7 @@ pub enum Operation {
     ReportDeliveries(Box<Report>),
     /// Lets the leader ask apps whether a user has been deprovisioned. Only servers propose this
     /// operation; clients cannot.
-    AskTargets(Recheck),
+    RecheckTargets(Recheck),
     /// Marks an offboarded user as deprovisioned in an app, or undoes that.
     MarkDone(DoneMark),
     /// Stores a part of a membership change that is too large for one command. These *staged*
@@ -212,7 +212,7 @@ pub enum Operation {
     },
     /// Warns or disables an inactive account, or removes a warning that no longer applies. Only
     /// servers propose this operation; clients cannot.
-    FollowInactivity {
+    HandleInactivity {
         /// Id of the account.
         account: ObjectId,
     },
@@ -290,7 +290,7 @@ pub enum Operation {
     Provider(Box<providers::Step>),
     /// Records a URL that an app has sent and that was rejected. Only servers propose this
     /// operation; clients cannot.
-    ListAddress(TriedAddress),
+    NoteRejectedUrl(TriedAddress),
     /// Raises the feature level of the directory: from then on, commands may use the features of
     /// that level.
     RaiseLevel {
@@ -323,7 +323,7 @@ pub struct MembersOnlyChange<'a> {
 }
 
 impl Operation {
-    /// Whether back-pressure may delay the operation. Only creations of objects may be delayed, and
+    /// Whether back-pressure may delay the operation. Two kinds may be delayed: creations, and
     /// changes that cannot revoke access directly.
     pub fn is_deferrable(&self) -> bool {
         let Self::Change {
@@ -420,63 +420,23 @@ impl ObjectSelector {
         }
     }
 
-    /// Finds the deleted object that this selector names. Rejects objects that cannot be restored
-    /// or are of the wrong kind.
-    pub fn find_deleted<V: StateView>(
-        &self,
-        view: &V,
-    ) -> Result<Result<Tombstone, Rejection>, V::Error> {
-        // `find_in` looks for objects, so keep the tombstone of the last one that it was given.
-        let mut found = None;
-        let object = self.find_in(view, |id| {
-            found = view.tombstone(id)?;
-            Ok(found.as_ref().map(|tombstone| tombstone.object.clone()))
-        })?;
-        Ok(match (object, found) {
-            (Ok(_), Some(tombstone)) => Ok(tombstone),
-            (Err(rejection @ Rejection::WrongKind { .. }), _) => Err(rejection),
-            (Ok(_) | Err(_), _) => Err(Rejection::NotDeleted {
-                object: self.clone(),
-            }),
-        })
-    }
-
-    /// Like [`find`](Self::find), but a username also leads to the account that has one of its
-    /// [`aliases`]: another stored spelling that counts as the same name. `object` reads the object
-    /// with an id, so the caller decides whether existing or deleted objects are found.
-    pub fn find_in<V: StateView>(
-        &self,
-        view: &V,
-        mut object: impl FnMut(&ObjectId) -> Result<Option<DirectoryObject>, V::Error>,
-    ) -> Result<Result<DirectoryObject, Rejection>, V::Error> {
-        let found = self.find(|key| view.unique_value_owner(key), &mut object)?;
-        if let (Err(_), Self::Username(name)) = (&found, self) {
-            for (alias, owner) in aliases(view, &UniqueValueKey::username(name))? {
-                if let Some(account) = object(&owner)?.filter(|object| object.username() == alias) {
-                    return Ok(Ok(account));
-                }
-            }
-        }
-        Ok(found)
-    }
-
     /// Looks up the object that this selector names. Rejects objects that do not exist or are of
     /// the wrong kind.
     ///
-    /// `holder` returns the id of the object that owns a unique value, `object` the object with an
-    /// id. The outer error is that of a failed read.
+    /// `owner_of` returns the id of the object that owns a unique value, and `read_object` the
+    /// object with an id. The outer error is that of a failed read.
     pub fn find<E>(
         &self,
-        holder: impl FnOnce(&UniqueValueKey) -> Result<Option<ObjectId>, E>,
-        object: impl FnOnce(&ObjectId) -> Result<Option<DirectoryObject>, E>,
+        owner_of: impl FnOnce(&UniqueValueKey) -> Result<Option<ObjectId>, E>,
+        read_object: impl FnOnce(&ObjectId) -> Result<Option<DirectoryObject>, E>,
     ) -> Result<Result<DirectoryObject, Rejection>, E> {
         let id = match self {
             Self::AccountId(id) | Self::GroupId(id) => Some(*id),
-            Self::Username(name) => holder(&UniqueValueKey::username(name))?,
-            Self::GroupName(name) => holder(&UniqueValueKey::group_name(name))?,
+            Self::Username(name) => owner_of(&UniqueValueKey::username(name))?,
+            Self::GroupName(name) => owner_of(&UniqueValueKey::group_name(name))?,
         };
         let found = match id {
-            Some(id) => object(&id)?,
+            Some(id) => read_object(&id)?,
             None => None,
         };
         let found = found.filter(|object| self.matches(object));
@@ -489,6 +449,51 @@ impl ObjectSelector {
                 id: object.id,
                 expected: self.kind(),
                 actual: object.kind,
+            }),
+        })
+    }
+
+    /// Like [`find`](Self::find), but a username also leads to the account that has one of its
+    /// [`aliases`]: another stored spelling that counts as the same name. With `read_object`, the
+    /// caller decides whether existing or deleted objects are found.
+    pub fn find_with_aliases<V: StateView>(
+        &self,
+        view: &V,
+        mut read_object: impl FnMut(&ObjectId) -> Result<Option<DirectoryObject>, V::Error>,
+    ) -> Result<Result<DirectoryObject, Rejection>, V::Error> {
+        let found = self.find(|key| view.unique_value_owner(key), &mut read_object)?;
+        if let (Err(_), Self::Username(name)) = (&found, self) {
+            for (alias, owner) in aliases(view, &UniqueValueKey::username(name))? {
+                if let Some(account) = read_object(&owner)?
+                    && account.username() == alias
+                {
+                    return Ok(Ok(account));
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Finds the deleted object that this selector names. Rejects objects that cannot be restored
+    /// or are of the wrong kind.
+    pub fn find_deleted<V: StateView>(
+        &self,
+        view: &V,
+    ) -> Result<Result<Tombstone, Rejection>, V::Error> {
+        // The lookup returns only the object inside a tombstone. It stops at the first match, so on
+        // success that object's tombstone is the last one read.
+        let mut last_tombstone = None;
+        let lookup = self.find_with_aliases(view, |id| {
+            last_tombstone = view.tombstone(id)?;
+            Ok(last_tombstone
+                .as_ref()
+                .map(|tombstone| tombstone.object.clone()))
+        })?;
+        Ok(match (lookup, last_tombstone) {
+            (Ok(_), Some(tombstone)) => Ok(tombstone),
+            (Err(rejection @ Rejection::WrongKind { .. }), _) => Err(rejection),
+            (Ok(_) | Err(_), _) => Err(Rejection::NotDeleted {
+                object: self.clone(),
             }),
         })
     }

@@ -386,17 +386,17 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::Source(_)
         | Operation::Join(_)
         | Operation::Delegation(_)
-        | Operation::PassDeadline
+        | Operation::RunDueTask
         | Operation::ControlTarget(_)
         | Operation::ReportDeliveries(_)
-        | Operation::AskTargets(_)
+        | Operation::RecheckTargets(_)
         | Operation::MarkDone(_)
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
         | Operation::NoteLogin { .. }
-        | Operation::ListAddress(_)
+        | Operation::NoteRejectedUrl(_)
         | Operation::DeleteUnusedInvitation { .. }
-        | Operation::FollowInactivity { .. }
+        | Operation::HandleInactivity { .. }
         | Operation::ReplaceRefreshToken { .. }
         | Operation::RedeemGrant { .. }
         | Operation::ReleaseGrant { .. }

@@ -73,9 +73,9 @@ impl<'a, V: StateView> Draft<'a, V> {
     ) -> Result<Result<(), Rejection>, V::Error> {
         let mut result = self.execute_one(revision, command)?;
         while result.is_ok() && !self.rule_passes.is_empty() {
-            // Do what the leader would do: each `PassDeadline` applies a rule to the next users.
+            // Do what the leader would do: each `RunDueTask` applies a rule to the next users.
             let step = Command {
-                operation: Operation::PassDeadline,
+                operation: Operation::RunDueTask,
                 ..command.clone()
             };
             result = self.execute_one(revision, &step)?;
@@ -299,7 +299,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
         changed.map_or_else(|| self.base.stored_origins(group, member), Ok)
     }
 
-    /// Hides the deadlines of the base, so that `PassDeadline` only applies the draft's own rules.
+    /// Hides the deadlines of the base, so that `RunDueTask` only applies the draft's own rules.
     fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, V::Error> {
         Ok(self.rule_passes.iter().take(limit).copied().collect())
     }

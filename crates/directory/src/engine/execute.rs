@@ -251,10 +251,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::ChangeSourceMembers(request) => self.change_source_members(request),
             Operation::Join(joining) => self.join(joining),
             Operation::Delegation(step) => self.delegation_step(step),
-            Operation::PassDeadline => self.pass_deadline(),
+            Operation::RunDueTask => self.pass_deadline(),
             Operation::ControlTarget(request) => self.control_target(request),
             Operation::ReportDeliveries(report) => self.report_deliveries(report),
-            Operation::AskTargets(recheck) => self.recheck_targets(recheck),
+            Operation::RecheckTargets(recheck) => self.recheck_targets(recheck),
             Operation::MarkDone(mark) => self.mark_done(mark),
             Operation::StageMembers { step, members } => self.stage_members(step, members),
             Operation::CommitStaged(commit) => self.commit_staged(commit),
@@ -333,8 +333,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             // Storing a login needs no permissions: the server has verified the password.
             Operation::NoteLogin { account } => self.store_login(*account),
             // Recording a rejected URL needs no permissions: it grants no access.
-            Operation::ListAddress(tried) => self.list_address(tried),
-            Operation::FollowInactivity { account } => self.follow_inactivity(*account),
+            Operation::NoteRejectedUrl(tried) => self.list_address(tried),
+            Operation::HandleInactivity { account } => self.follow_inactivity(*account),
             Operation::DeleteUnusedInvitation { account } => {
                 self.delete_unused_invitation(*account)
             }
@@ -960,7 +960,7 @@ pub(crate) fn find<V: StateView>(
     view: &V,
     selector: &ObjectSelector,
 ) -> Result<DirectoryObject, ExecutionError<V::Error>> {
-    let found = selector.find_in(view, |id| view.object(id))?;
+    let found = selector.find_with_aliases(view, |id| view.object(id))?;
     found.map_err(ExecutionError::Rejected)
 }
 

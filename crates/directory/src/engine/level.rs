@@ -184,10 +184,10 @@ impl Operation {
             | Self::ChangeSourceMembers(_)
             | Self::AddTimedMembers(_)
             | Self::Join(_)
-            | Self::PassDeadline
+            | Self::RunDueTask
             | Self::ControlTarget(_)
             | Self::ReportDeliveries(_)
-            | Self::AskTargets(_)
+            | Self::RecheckTargets(_)
             | Self::MarkDone(_)
             | Self::Revoke(_)
             | Self::RaiseLevel { .. }
@@ -207,8 +207,8 @@ impl Operation {
             | Self::ConfigureSso(_)
             | Self::ConfigureCertificates(_)
             | Self::DeleteUnusedInvitation { .. }
-            | Self::FollowInactivity { .. }
-            | Self::ListAddress(_)
+            | Self::HandleInactivity { .. }
+            | Self::NoteRejectedUrl(_)
             | Self::NoteLogin { .. }
             | Self::RevokeTokens { .. }
             | Self::NoteTokenUse { .. } => false,

@@ -320,10 +320,10 @@ fn find_in_history<V: StateView>(
     view: &V,
     target: &ObjectSelector,
 ) -> Result<(DirectoryObject, Revision), ExecutionError<V::Error>> {
-    // `find_in` resolves the selector to an id, and returns only the object that the closure loads.
-    // So the closure passes the revision out through this variable.
+    // `find_with_aliases` resolves the selector to an id, and returns only the object that the
+    // closure loads. So the closure passes the revision out through this variable.
     let mut deletion = None;
-    let found = target.find_in(view, |id| {
+    let found = target.find_with_aliases(view, |id| {
         // The deletion record remains after a restore, so check the current state first.
         if view.object(id)?.is_some() || view.tombstone(id)?.is_some() {
             return Ok(None);

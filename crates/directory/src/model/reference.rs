@@ -118,6 +118,6 @@ fn find_id<V: StateView>(
     view: &V,
     selector: &ObjectSelector,
 ) -> Result<Option<AttributeValue>, V::Error> {
-    let object = selector.find_in(view, |id| view.object(id))?.ok();
+    let object = selector.find_with_aliases(view, |id| view.object(id))?.ok();
     Ok(object.map(|object| AttributeValue::Text(object.id.to_string())))
 }

@@ -35,7 +35,7 @@ pub(crate) fn follow_addresses<V: StateView>(
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let mut events = Vec::new();
     for protocol in Protocol::ALL {
-        let Some(address) = record.attributes.get(&protocol.address()) else {
+        let Some(address) = record.attributes.get(&protocol.url_attribute()) else {
             continue;
         };
         let id = TargetId {

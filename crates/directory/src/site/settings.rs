@@ -6,8 +6,8 @@
 //!
 //! A default is meant for new directories. An upgraded one keeps its behavior:
 //!
-//! - A new setting starts with the value that equals the behavior without it, if it is listed in
-//!   `behavior_preserving`.
+//! - When the upgrade introduces a setting in `VALUES_BEFORE_INTRODUCTION`, it stores the value
+//!   given there. For example, `log_archive` starts at 0.
 //! - If a default changes, the old one is stored as the setting's value (`former_defaults`).
 //!
 //! The exception is the level `SAFE_DEFAULTS`, which deliberately turns on the protections in
@@ -159,6 +159,14 @@ impl DirectorySetting {
     pub(crate) const ON_SINCE_SAFE_DEFAULTS: [Self; 2] =
         [Self::RolesNeedSecondFactor, Self::RefreshTokenLimit];
 
+    /// Settings that an upgrade stores when it introduces them, each with the value that keeps the
+    /// directory's earlier behavior.
+    const VALUES_BEFORE_INTRODUCTION: [(Self, u64); 3] = [
+        (Self::VisibleAttributes, VisibleAttributes::ALL.0),
+        (Self::Confirmations, 0),
+        (Self::LogArchive, 0),
+    ];
+
     /// Name of the setting in the API and on the command line.
     pub const fn as_str(self) -> &'static str {
         DEFINITIONS[self as usize].name
@@ -211,21 +219,18 @@ impl DirectorySetting {
 
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the
     /// state.
-    ///
-    /// The first of these that exists applies:
-    ///
-    /// 1. If the level does not have the setting yet, the value that equals the behavior without
-    ///    it.
-    /// 2. The stored value.
-    /// 3. The default at this level.
     pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
-        // The levels from here to `SUPPORTED` add exactly the settings that are still missing.
-        let mut preserved = SettingChange::behavior_preserving(level, FeatureLevel::SUPPORTED);
-        preserved
-            .find(|change| change.setting == self)
-            .and_then(|change| change.value)
-            .or(stored)
-            .unwrap_or(self.default_at(level))
+        if level < self.level()
+            && let Some(value) = self.value_before_introduction()
+        {
+            return value;
+        }
+        stored.unwrap_or(self.default_at(level))
+    }
+
+    fn value_before_introduction(self) -> Option<u64> {
+        let mut values = Self::VALUES_BEFORE_INTRODUCTION.into_iter();
+        values.find_map(|(setting, value)| (setting == self).then_some(value))
     }
 
     /// Lowest value that the setting can have.
@@ -287,18 +292,9 @@ impl SettingChange {
         Self::behavior_preserving(from, to).chain(archive)
     }
 
-    /// For settings that appear between these levels, the values that equal the behavior without
-    /// them.
+    /// The changes that keep the old behavior for settings that appear between these levels.
     fn behavior_preserving(from: FeatureLevel, to: FeatureLevel) -> impl Iterator<Item = Self> {
-        let preserved = [
-            (
-                DirectorySetting::VisibleAttributes,
-                VisibleAttributes::ALL.0,
-            ),
-            (DirectorySetting::Confirmations, 0),
-            (DirectorySetting::LogArchive, 0),
-        ];
-        let preserved = preserved
+        let preserved = DirectorySetting::VALUES_BEFORE_INTRODUCTION
             .into_iter()
             .filter(move |(setting, _)| from < setting.level() && setting.level() <= to);
         preserved.map(|(setting, value)| Self {
@@ -307,9 +303,10 @@ impl SettingChange {
         })
     }
 
-    /// The defaults of the feature level `from` that `to` no longer has. The caller stores them
-    /// where no admin has set a value, so that raising the level changes nothing. The protections
-    /// in `ON_SINCE_SAFE_DEFAULTS` are left out, because they are meant to turn on.
+    /// Returns the old default of each setting whose default changes between the two levels. The
+    /// caller stores them where no admin has set a value, so that raising the level changes
+    /// nothing. The protections in `ON_SINCE_SAFE_DEFAULTS` are left out, because they are meant to
+    /// turn on.
     pub(crate) fn former_defaults(
         from: FeatureLevel,
         to: FeatureLevel,

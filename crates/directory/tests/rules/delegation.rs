@@ -83,7 +83,7 @@ impl Site {
                 .iter()
                 .any(|deadline| deadline.time.0 <= START + self.now_ms)
         }) {
-            self.operate(Operation::PassDeadline);
+            self.operate(Operation::RunDueTask);
         }
     }
 

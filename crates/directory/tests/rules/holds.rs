@@ -96,7 +96,7 @@ impl Site {
     fn wait_until_inactive(&mut self) {
         for _ in 0..2 {
             self.day += 15;
-            self.operate(Operation::FollowInactivity {
+            self.operate(Operation::HandleInactivity {
                 account: account_id(ANA),
             });
         }

@@ -37,7 +37,7 @@ impl Site {
 
     /// The state of Ana's account after the leader's step on this day.
     fn ana_on(&mut self, day: u64) -> State {
-        let step = Operation::FollowInactivity {
+        let step = Operation::HandleInactivity {
             account: account_id(ANA),
         };
         self.run(day, step);

@@ -105,7 +105,7 @@ impl Site {
             self.log.execute(&command(
                 request_at(self.ms, salt),
                 self.ms,
-                Operation::PassDeadline,
+                Operation::RunDueTask,
             ));
         }
     }
@@ -317,7 +317,7 @@ fn operation() -> impl Strategy<Value = Operation> {
         3 => (account(), of_account).prop_map(|(account, edits)| change(account, edits)),
         3 => object().prop_map(delete),
         7 => object().prop_map(restore),
-        3 => Just(Operation::PassDeadline),
+        3 => Just(Operation::RunDueTask),
         1 => (0..2_u64).prop_map(move |value| Operation::Configure(vec![factor(value)])),
     ]
 }
@@ -426,7 +426,7 @@ fn a_membership_that_awaits_its_removal_demands_a_factor_and_can_be_renewed() {
         create(4, "dora"),
         timed("staff", by_login("cleo"), Some(2)),
         delete(by_group_name("staff")),
-        Operation::PassDeadline,
+        Operation::RunDueTask,
         restore(by_group_name("staff")),
         delete(by_group_name("staff")),
     ];
@@ -460,7 +460,7 @@ fn an_end_is_not_laid_at_the_author_of_the_next_change() {
     let added = site.now().0;
     site.run([
         change(by_login("cleo"), vec![set("title", "Cook")]),
-        Operation::PassDeadline,
+        Operation::RunDueTask,
     ]);
 
     let changes = site.changes(&about(by_login("wiki")), [start, site.now()]);

@@ -62,7 +62,7 @@ impl Site {
 
     fn settle(&mut self) {
         while self.0.directory.deadlines(1) != Ok(Vec::new()) {
-            assert!(self.attempt(Operation::PassDeadline));
+            assert!(self.attempt(Operation::RunDueTask));
         }
     }
 
@@ -271,7 +271,7 @@ fn any_operation() -> impl Strategy<Value = Operation> {
         (18..50_u64).prop_map(|revision| Operation::Revert {
             revision: Revision(revision)
         }),
-        Just(Operation::PassDeadline),
+        Just(Operation::RunDueTask),
     ]
 }
 

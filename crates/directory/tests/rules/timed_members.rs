@@ -95,7 +95,7 @@ impl Site {
                 .iter()
                 .any(|deadline| deadline.time.0 <= START + ms)
         }) {
-            self.operate(Operation::PassDeadline);
+            self.operate(Operation::RunDueTask);
         }
     }
 
@@ -163,7 +163,7 @@ fn a_membership_ends_at_its_time_by_an_ordinary_change() {
     assert_eq!(site.last_reason(), "ticket 4711");
     site.operate(members("admins", vec![ana()], vec![]));
     site.now_ms = HOUR_MS - 1;
-    site.operate(Operation::PassDeadline);
+    site.operate(Operation::RunDueTask);
     assert_eq!((site.is_admin(ANA), site.end()), (true, Some(HOUR_MS)));
 
     site.pass_until(HOUR_MS);

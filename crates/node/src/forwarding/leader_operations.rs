@@ -25,7 +25,7 @@ use crate::{ClusterMember, Freshness, ObservedCluster, RaftNode, ServerUnavailab
 
 /// Time-out for reporting a password attempt to the leader, which counts wrong passwords for the
 /// whole cluster. After the time-out, the attempt is only counted locally.
-const GUESS_TIMEOUT: Duration = Duration::from_millis(500);
+const ATTEMPT_REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// First pause before a failed request is repeated. It doubles up to the interval of heartbeats.
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
@@ -46,15 +46,18 @@ pub enum IfNotLeader {
 impl RaftNode {
     /// Reports a password attempt to the leader. Returns `None` if this server leads or no leader
     /// answers.
-    pub fn count_guess(&self, guess: PasswordAttempt) -> BoxFuture<'_, Option<ThrottleDecision>> {
+    pub fn report_password_attempt(
+        &self,
+        attempt: PasswordAttempt,
+    ) -> BoxFuture<'_, Option<ThrottleDecision>> {
         Box::pin(async move {
             let state = self.state();
             let leader = state
                 .leader_member()
                 .filter(|leader| leader.id != state.own_id)?;
-            let deadline = Instant::now() + GUESS_TIMEOUT;
+            let deadline = Instant::now() + ATTEMPT_REPORT_TIMEOUT;
             let channel = &self.inner.leader;
-            channel.count_guess(self, leader, guess, deadline).await
+            channel.count_guess(self, leader, attempt, deadline).await
         })
     }
 
@@ -113,28 +116,18 @@ impl RaftNode {
         policy: IfNotLeader,
         freshness: Freshness,
     ) -> Result<(), ServerUnavailable> {
-        // With a read lease, the leader need not be asked: it is enough to have applied `floor`,
-        // the revision that the lease requires.
-        if freshness == Freshness::Leased
-            && let Some(floor) = self.lease_floor()
-        {
-            self.wait_applied(floor).await?;
-            // A leased read may miss recent logins. `may_lack_logins` warns callers of that, but
-            // only until shortly after the lease has ended. So if the lease has expired during a
-            // long wait, the read goes through the barrier below.
-            if self.lease_floor().is_some() {
-                return Ok(());
-            }
+        if freshness == Freshness::Leased && self.try_leased_barrier().await? {
+            return Ok(());
         }
-        // A settled read also waits until all holders of read leases see the changes. `last_change`
-        // is read before that wait, so that only changes which the wait covers are recorded as
-        // settled.
+        // A `Settled` read also waits until all holders of read leases see the changes. It then
+        // marks them as settled, so that `await_settled` need not wait for them again. Note the
+        // last change first: the wait may not cover one that is applied later.
         let awaits_holders = freshness == Freshness::Settled;
         let last_change = self.parts().leases.last_change();
         match self.read_barrier().await {
             Ok(()) if awaits_holders => self.await_holders().await,
             Ok(()) => {}
-            // Here the leader waits for the holders, before it answers.
+            // The local barrier failed: ask the leader, which waits for the lease holders itself.
             Err(why) if policy == IfNotLeader::Forward => {
                 self.catch_up(why, awaits_holders, |index| index.acknowledged)
                     .await?
@@ -142,20 +135,35 @@ impl RaftNode {
             Err(why) => return Err(why),
         }
         if awaits_holders {
-            self.parts().leases.settle(last_change);
+            self.parts().leases.mark_settled(last_change);
         }
         Ok(())
     }
 
+    /// Waits for the revision that this server's read lease requires. Returns whether the lease
+    /// allows the read, so that the leader need not be asked.
+    async fn try_leased_barrier(&self) -> Result<bool, ServerUnavailable> {
+        let Some(floor) = self.lease_floor() else {
+            return Ok(false);
+        };
+        self.wait_applied(floor).await?;
+        // A leased read may miss recent logins. `may_lack_logins` warns callers of that, but only
+        // until shortly after the lease has ended. So the lease must still be valid after the wait.
+        Ok(self.lease_floor().is_some())
+    }
+
     /// Waits until [`RaftNode::read`] shows the effect of every entry that the leader's log had at
     /// the time of the call.
-    pub async fn settle(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
+    pub async fn wait_log_applied_anywhere(
+        &self,
+        policy: IfNotLeader,
+    ) -> Result<(), ServerUnavailable> {
         match self.wait_log_applied().await {
             Err(why) if policy == IfNotLeader::Forward => {
                 self.catch_up(why, /* awaits_holders */ false, |index| index.last)
                     .await
             }
-            settled => settled,
+            result => result,
         }
     }
 

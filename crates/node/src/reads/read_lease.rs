@@ -112,8 +112,8 @@ impl Leases {
     }
 
     /// Records that all leases have the changes up to this revision.
-    pub(crate) fn settle(&self, revision: Revision) {
-        self.ledger.lock().settle(revision);
+    pub(crate) fn mark_settled(&self, revision: Revision) {
+        self.ledger.lock().mark_settled(revision);
     }
 
     /// Stops waiting for a process that has returned its lease.

@@ -8,8 +8,8 @@
 //! accepts none at all, the rest of the queue waits too, and a single probe email is sent after
 //! each pause.
 //!
-//! So there are two queues: *waiting* invitations have not been tried yet, and *deferred* ones have
-//! failed. A *round* is one batch of emails from them.
+//! So there are two queues: *untried* invitations (`InvitationStage::Waiting`), and *deferred*
+//! ones, which have failed. A *round* is one batch of emails from them.
 //!
 //! `smtp.rs` sends each SMTP command itself, because only the failed command shows whether the
 //! recipient or the server is at fault.
@@ -68,7 +68,7 @@ struct Retries {
     /// Earliest time for the next retry of deferred emails.
     due: Instant,
     /// Basis for the length of the next pause. It grows with each pause.
-    pause: Duration,
+    backoff: Duration,
     /// Last deferred account that was tried. The next round continues after it.
     cursor: Option<ObjectId>,
     mode: Mode,
@@ -84,16 +84,25 @@ enum Mode {
         /// Queue from which the next probe is taken. The two alternate, because a deferred email
         /// may fail for a reason of its own, which says nothing about the server.
         next: Queue,
-        /// Whether the pause also applies to waiting emails. Set by each failed round, and cleared
-        /// once none is waiting, so that a new invitation is tried at once.
-        holds_waiting: bool,
+        /// Whether the pause also applies to untried emails. Set by each failed round, and cleared
+        /// once their queue is empty, so that a new invitation is tried at once.
+        blocks_untried: bool,
     },
 }
 
 #[derive(Clone, Copy)]
 enum Queue {
-    Waiting,
+    Untried,
     Deferred,
+}
+
+impl Queue {
+    fn other(self) -> Self {
+        match self {
+            Self::Untried => Self::Deferred,
+            Self::Deferred => Self::Untried,
+        }
+    }
 }
 
 /// The results of a round, as far as the schedule depends on them.
@@ -115,14 +124,16 @@ impl Retries {
     fn new() -> Self {
         Self {
             due: Instant::now(),
-            pause: FIRST_PAUSE,
+            backoff: FIRST_PAUSE,
             cursor: None,
             mode: Mode::Sending,
         }
     }
 
-    /// Chooses up to `size` accounts for the next round. Deferred and waiting ones share it, so
+    /// Chooses up to `size` accounts for the next round. Deferred and untried ones share it, so
     /// that neither blocks the other. `queued` returns the accounts in a stage, after an id.
+    ///
+    /// Unless a pause is running, also advances the cursor and alternates the queue for probes.
     fn next_round(
         &mut self,
         size: usize,
@@ -132,20 +143,21 @@ impl Retries {
             Mode::Sending => size,
             Mode::Probing { .. } => 1,
         };
-        let mut waiting = queued(InvitationStage::Waiting, None)?;
-        waiting.truncate(size);
-        if let Mode::Probing { holds_waiting, .. } = &mut self.mode {
-            // Once the waiting queue is empty, the next new email need not wait for the pause.
-            *holds_waiting &= !waiting.is_empty();
+        let mut untried = queued(InvitationStage::Waiting, None)?;
+        untried.truncate(size);
+        if untried.is_empty()
+            && let Mode::Probing { blocks_untried, .. } = &mut self.mode
+        {
+            *blocks_untried = false;
         }
-        // During the pause no deferred email is sent, and waiting ones only if they are not held.
+        // No deferred email is sent during the pause.
         if Instant::now() < self.due {
             return Ok(match self.mode {
                 Mode::Probing {
-                    holds_waiting: true,
+                    blocks_untried: true,
                     ..
                 } => Vec::new(),
-                Mode::Probing { .. } | Mode::Sending => waiting,
+                Mode::Probing { .. } | Mode::Sending => untried,
             });
         }
         // Deferred accounts are tried in a circle: after the cursor, and then from the start.
@@ -154,25 +166,17 @@ impl Retries {
             deferred = queued(InvitationStage::Deferred, None)?;
         }
         if deferred.is_empty() {
-            self.pause = FIRST_PAUSE;
+            self.backoff = FIRST_PAUSE;
         }
-        // Some places are reserved for waiting accounts: half of them, or every second probe.
-        // Either queue also gets the places that the other leaves free.
-        let reserved = match &mut self.mode {
-            Mode::Sending => size / 2,
+        match &mut self.mode {
+            Mode::Sending => share_round(size, &mut untried, &mut deferred),
             Mode::Probing { next, .. } => {
-                let (reserved, other_queue) = match next {
-                    Queue::Waiting => (1, Queue::Deferred),
-                    Queue::Deferred => (0, Queue::Waiting),
-                };
-                *next = other_queue;
-                reserved
+                pick_probe(*next, &mut untried, &mut deferred);
+                *next = next.other();
             }
-        };
-        deferred.truncate(size - waiting.len().min(reserved));
-        waiting.truncate(size - deferred.len());
+        }
         self.cursor = deferred.last().copied().or(self.cursor);
-        Ok([deferred, waiting].concat())
+        Ok([deferred, untried].concat())
     }
 
     /// Sets the mode and the time of the next retry from the results of a round.
@@ -181,34 +185,54 @@ impl Retries {
         // A probe was accepted, so the SMTP server works again: retry the rest at once.
         if matches!(self.mode, Mode::Probing { .. }) && tally.has_accepted {
             self.due = now;
-            self.pause = FIRST_PAUSE;
+            self.backoff = FIRST_PAUSE;
         }
         let is_failing = tally.is_login_refused || (tally.has_deferred && !tally.has_accepted);
         self.mode = match self.mode {
             _ if !is_failing => Mode::Sending,
             Mode::Sending => Mode::Probing {
-                next: Queue::Waiting,
-                holds_waiting: true,
+                next: Queue::Untried,
+                blocks_untried: true,
             },
             Mode::Probing { next, .. } => Mode::Probing {
                 next,
-                holds_waiting: true,
+                blocks_untried: true,
             },
         };
         // Start a new pause if an email was deferred, unless a pause is still running.
         if !tally.has_deferred || now < self.due {
             return;
         }
-        // After a refused login the pause grows before it is used; otherwise afterwards. The second
-        // case also caps what it uses, because refused logins may have left a longer pause.
         if tally.is_login_refused {
-            self.pause = LONGEST_LOGIN_PAUSE.min(self.pause * 4);
-            self.due = now + self.pause;
+            // Failed logins can lock the mailbox, so even the first pause is a longer one.
+            let pause = LONGEST_LOGIN_PAUSE.min(self.backoff * 4);
+            self.due = now + pause;
+            self.backoff = pause;
         } else {
-            self.due = now + LONGEST_PAUSE.min(self.pause);
-            self.pause = LONGEST_PAUSE.min(self.pause * 2);
+            // Earlier refused logins may have raised `backoff` above `LONGEST_PAUSE`.
+            let pause = LONGEST_PAUSE.min(self.backoff);
+            self.due = now + pause;
+            self.backoff = LONGEST_PAUSE.min(pause * 2);
         }
     }
+}
+
+/// Shortens the queues to `size` accounts in total. Each gets half of the places, and those that
+/// the other leaves free.
+fn share_round(size: usize, untried: &mut Vec<ObjectId>, deferred: &mut Vec<ObjectId>) {
+    let reserved_for_untried = untried.len().min(size / 2);
+    deferred.truncate(size - reserved_for_untried);
+    untried.truncate(size - deferred.len());
+}
+
+/// Shortens the queues to a single account, from the `preferred` queue unless that is empty.
+fn pick_probe(preferred: Queue, untried: &mut Vec<ObjectId>, deferred: &mut Vec<ObjectId>) {
+    let (first, fallback) = match preferred {
+        Queue::Untried => (untried, deferred),
+        Queue::Deferred => (deferred, untried),
+    };
+    first.truncate(1);
+    fallback.truncate(1 - first.len());
 }
 
 impl InvitationSender {

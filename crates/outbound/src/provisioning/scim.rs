@@ -1,20 +1,20 @@
 //! Keeps the users and groups of a SCIM target equal to the directory. This file chooses the
 //! objects to send next.
 //!
+//! - The *history* is the directory's list of changes, and the *cursor* is the revision up to which
+//!   it has been sent. A change is *urgent* if it may take access away.
+//! - A *copy* ([`RemoteCopy`]) is the stored record of what the target has for an object. A
+//!   *comparison* checks all objects against their copies.
+//! - The *threshold* holds back a large number of deactivations, and optionally of creations, until
+//!   an admin approves them.
+//!
 //! Urgent changes come first. The history, the retries and a comparison take turns, so that none
 //! can starve the others.
 //!
-//! `round` sends some objects and decides whose failure it is. `identity` finds an object's
-//! resources, `creation` adds them, `offboarding` deactivates them, `forms` and `members` try the
-//! forms of a request, and `search` reads. None of them knows the app catalog's presets, which only
-//! set attributes of the app.
-//!
-//! A *copy* ([`RemoteCopy`]) is the stored record of what the target has for an object. A
-//! *comparison* checks all objects against their copies. The *threshold* holds back a large number
-//! of deactivations, and optionally of creations, until an admin approves them.
-//!
-//! The *history* is the directory's list of changes, and the *cursor* is the revision up to which
-//! it has been sent. A change is *urgent* if it may take access away.
+//! `round` sends a batch, and attributes each failure to one object or to the whole target.
+//! `identity` finds an object's resources, `creation` adds them, `offboarding` deactivates them,
+//! and `search` reads. `forms` and `members` try alternative request formats until the target
+//! accepts one. None of them knows the app catalog's presets, which only set attributes of the app.
 
 mod comparison;
 mod creation;
@@ -70,6 +70,15 @@ type Queue = VecDeque<Task>;
 enum Priority {
     Normal,
     Urgent,
+}
+
+/// Where a batch of changes comes from.
+#[derive(Clone, Copy)]
+enum ChangeSource {
+    /// Urgent changes, which are sent ahead of the history.
+    Urgent,
+    /// The changes that follow the revision `after` in the history.
+    History { after: Revision },
 }
 
 impl Task {
@@ -139,18 +148,21 @@ impl Schedule<'_> {
     /// comparison one turn each, and sleeps if none of them has work.
     async fn step(&mut self) -> Result<(), Stop> {
         self.sender.worker.wait_after_failure().await?;
+        // A step can read many objects, so it queues with the searches on this thread, and lets
+        // small requests run first.
         turn(&SEARCHES, None).await;
         self.read_urgent()?;
         if !self.urgent.is_empty() {
             return self.sender.send(&mut self.urgent, Priority::Urgent).await;
         }
+        // During a burst of changes in the directory, normal work waits a little.
         self.sender.worker.yield_to_burst().await;
         let has_changes = self.send_changes().await?;
         let next_retry = self.send_retries().await?;
         let is_comparing = self.comparison.step(&mut self.sender).await?;
         self.sender.worker.report_if_due().await?;
         let has_work = has_changes || is_comparing || next_retry.is_zero();
-        if !has_work && !self.sender.must_yield(Priority::Normal) {
+        if !has_work && !self.sender.is_paused_or_preempted(Priority::Normal) {
             self.sender.worker.idle(next_retry).await;
         }
         Ok(())
@@ -164,22 +176,26 @@ impl Schedule<'_> {
             return Ok(());
         }
         let view = self.sender.worker.view()?;
-        let mut tasks = self.tasks_for_changes(&view, records.iter().map(Arc::as_ref), None)?;
+        let records = records.iter().map(Arc::as_ref);
+        let mut tasks = self.tasks_for_changes(&view, records, ChangeSource::Urgent)?;
         tasks.append(&mut self.urgent);
         self.urgent = tasks;
         Ok(())
     }
 
-    /// Returns a task for each object that `records` affect. For changes from the history, `after`
-    /// is the revision before them; for urgent changes it is `None`. Also requests a comparison if
-    /// a change needs one, and updates `has_member_changes`.
+    /// Returns a task for each object that `records` affect. Also requests a comparison if a change
+    /// needs one, and updates `has_member_changes`.
     fn tasks_for_changes<'r>(
         &mut self,
         view: &TargetView,
         records: impl Iterator<Item = &'r ChangeRecord> + Clone,
-        after: Option<Revision>,
+        source: ChangeSource,
     ) -> Result<Queue, Stop> {
-        let is_urgent = after.is_none();
+        let is_urgent = matches!(source, ChangeSource::Urgent);
+        let after = match source {
+            ChangeSource::Urgent => None,
+            ChangeSource::History { after } => Some(after),
+        };
         let mut tasks = Queue::new();
         for consequences in view.consequences(records, after)? {
             tasks.extend(consequences.exempt_users.into_iter().map(Task::exempt));
@@ -239,7 +255,8 @@ impl Schedule<'_> {
                 };
                 let after = std::mem::replace(&mut self.read_until, *last);
                 let records = changes.iter().filter_map(|(_, record)| record.object());
-                self.changes = self.tasks_for_changes(&view, records, Some(after))?;
+                self.changes =
+                    self.tasks_for_changes(&view, records, ChangeSource::History { after })?;
             }
         }
         Ok(true)

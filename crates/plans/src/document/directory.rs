@@ -313,6 +313,6 @@ pub(super) fn builtin_name(row: &SchemaAttribute) -> &'static str {
 }
 
 /// Whether the table `attributes` of an entry may have this attribute.
-pub(super) fn is_listed(row: &SchemaAttribute) -> bool {
+pub(super) fn is_allowed_in_attributes_table(row: &SchemaAttribute) -> bool {
     !row.is_read_only() && !SET_ELSEWHERE.contains(&builtin_name(row))
 }

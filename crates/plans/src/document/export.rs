@@ -11,7 +11,7 @@ use quorid_directory::{
 };
 
 use super::{
-    directory::{Directory, Kind, StoredObject, builtin_name, is_listed},
+    directory::{Directory, Kind, StoredObject, builtin_name, is_allowed_in_attributes_table},
     file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
     members::{CurrentMembers, Expiries, permanent_members},
     providers::has_provider_key,
@@ -222,7 +222,7 @@ fn attributes(
             .schema
             .by_name(name)
             .ok()
-            .filter(|row| is_listed(row) && !has_key(builtin_name(row)))?;
+            .filter(|row| is_allowed_in_attributes_table(row) && !has_key(builtin_name(row)))?;
         let values = match texts.as_slice() {
             [text] if row.syntax == AttributeSyntax::Flag => Values::Flag(is_true(text)),
             [text] if row.values_max == 1 => Values::Text(text.clone()),
@@ -236,7 +236,7 @@ fn attributes(
 /// The entries for an app's SCIM target and webhook.
 fn targets(directory: &Directory, app: &StoredObject) -> impl Iterator<Item = ReceiverEntry> {
     let address =
-        |protocol: Protocol| non_default(directory.text(app, protocol.address()).to_owned());
+        |protocol: Protocol| non_default(directory.text(app, protocol.url_attribute()).to_owned());
     let flag = |number| directory.is_set(app, number).then_some(true);
     let values = |number| directory.values(app, number).to_vec();
     let entry = || ReceiverEntry {

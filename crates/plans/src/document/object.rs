@@ -1,6 +1,4 @@
 //! The desired state of a group or service account, and the requests that apply it.
-//!
-//! A variable named `row` is the definition of an attribute in the schema.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +6,9 @@ use quorid_api::{AccountName, Attribute, Client, GroupName, Password};
 use quorid_directory::{AttributeSyntax, ObjectKind, Schema, SchemaAttribute};
 
 use super::{
-    directory::{Directory, Kind, StoredObject, builtin_name, is_listed, is_reference},
+    directory::{
+        Directory, Kind, StoredObject, builtin_name, is_allowed_in_attributes_table, is_reference,
+    },
     members::Members,
 };
 use crate::{
@@ -33,13 +33,20 @@ pub(super) struct Object {
     pub(super) place: String,
     /// Checked values. An empty list removes the attribute.
     pub(super) attributes: BTreeMap<String, Vec<String>>,
-    /// Whether the object loses the attributes that are not listed.
-    pub(super) is_whole: bool,
-    /// Built-in names of the attributes that the entry sets through keys of their own, outside its
-    /// `attributes` table. They never count as omitted.
-    pub(super) keyed: BTreeSet<&'static str>,
+    /// Whether the object loses the attributes that its entry omits, except those in `KEPT`.
+    pub(super) removes_omitted: bool,
+    /// Built-in names of the attributes that the entry sets outside its `attributes` table, such as
+    /// an app's access token lifetime. They never count as omitted.
+    pub(super) set_by_dedicated_keys: BTreeSet<&'static str>,
     pub(super) members: Members,
     pub(super) secret: Option<Password>,
+}
+
+/// A stored attribute that the object's entry leaves out.
+pub(super) struct OmittedAttribute<'a> {
+    pub(super) name: &'a String,
+    /// Whether it keeps its values. Otherwise it is removed.
+    pub(super) is_kept: bool,
 }
 
 impl Object {
@@ -49,8 +56,8 @@ impl Object {
             name: name.trim().to_owned(),
             place: place.to_owned(),
             attributes: BTreeMap::new(),
-            is_whole: false,
-            keyed: BTreeSet::new(),
+            removes_omitted: false,
+            set_by_dedicated_keys: BTreeSet::new(),
             members: Members::default(),
             secret: None,
         }
@@ -65,32 +72,32 @@ impl Object {
         is_allowed: impl Fn(&SchemaAttribute) -> bool,
     ) -> Result {
         for (name, values) in attributes {
-            let row = schema.by_name(name).map_err(|_| {
+            let definition = schema.by_name(name).map_err(|_| {
                 Error::input(format!("there is no attribute `{name}`")).hint("quorid schema list")
             })?;
-            if !is_allowed(row) {
+            if !is_allowed(definition) {
                 return Err(Error::input(format!(
                     "`{name}` cannot be set under attributes; it is set by another key or by the servers"
                 )));
             }
-            self.set(row, &values.texts())?;
+            self.set(definition, &values.texts())?;
         }
         Ok(())
     }
 
     /// Validates the values of one attribute, and sets them in normal form without duplicates.
-    pub(super) fn set(&mut self, row: &SchemaAttribute, texts: &[String]) -> Result {
-        let invalid = |why: String| Error::input(format!("{}: {why}", row.name));
+    pub(super) fn set(&mut self, definition: &SchemaAttribute, texts: &[String]) -> Result {
+        let invalid = |why: String| Error::input(format!("{}: {why}", definition.name));
         let (kind, plural) = match self.kind {
             Kind::Group => (ObjectKind::Group, "groups"),
             Kind::Service => (ObjectKind::Service, "services"),
         };
-        if !row.kinds.contains(&kind) {
+        if !definition.kinds.contains(&kind) {
             return Err(invalid(format!("{plural} do not have this attribute")));
         }
         let mut values = Vec::new();
         for text in texts {
-            let value = row
+            let value = definition
                 .syntax
                 .parse(text)
                 .map_err(|why| invalid(why.to_string()))?
@@ -99,29 +106,30 @@ impl Object {
                 values.push(value);
             }
         }
-        if values.len() > row.values_max {
+        if values.len() > definition.values_max {
             return Err(invalid(format!(
                 "it takes at most {} values",
-                row.values_max
+                definition.values_max
             )));
         }
-        self.attributes.insert(row.name.to_string(), values);
+        self.attributes.insert(definition.name.to_string(), values);
         Ok(())
     }
 
-    /// The error for a name that is taken by an object of owner `other` (empty if unmanaged).
-    pub(super) fn name_taken_error(&self, other: &str, owner: &str) -> Error {
+    /// The error for a name that is taken by another object. `current_owner` manages that object,
+    /// and is empty if it is unmanaged.
+    pub(super) fn name_taken_error(&self, current_owner: &str, requested_owner: &str) -> Error {
         let command = match self.kind {
             Kind::Group => "quorid group modify",
             Kind::Service => "quorid modify",
         };
-        let holder = if other.is_empty() {
+        let holder = if current_owner.is_empty() {
             "an object that was created in Quorid".to_owned()
         } else {
-            format!("an object that is managed by `{other}`")
+            format!("an object that is managed by `{current_owner}`")
         };
         Error::input(format!("its name is taken by {holder}")).hint(format!(
-            "another name for one of them; or, if they are the same: {command} '{}' --set 'managed_by={owner}'",
+            "another name for one of them; or, if they are the same: {command} '{}' --set 'managed_by={requested_owner}'",
             self.name
         ))
     }
@@ -130,39 +138,42 @@ impl Object {
         directory.get(self.kind, &self.name)
     }
 
-    /// The names of the stored attributes that the entry leaves out, each with `true` if it is kept
-    /// and `false` if it is removed.
+    /// The stored attributes that the entry could have in its `attributes` table, but leaves out.
     pub(super) fn omitted<'a>(
         &'a self,
         schema: &'a Schema,
         stored: Option<&'a StoredObject>,
-    ) -> impl Iterator<Item = (&'a String, bool)> {
+    ) -> impl Iterator<Item = OmittedAttribute<'a>> {
         let current = stored.into_iter().flat_map(|stored| &stored.attributes);
         current.filter_map(|(name, values)| {
-            let row = schema.by_name(name).ok()?;
-            // Only an attribute that the `attributes` table accepts (`is_listed`) can be omitted.
-            let is_omitted = is_listed(row)
-                && !self.attributes.contains_key(name)
-                && !self.keyed.contains(builtin_name(row))
-                && !comparable(row, Some(values)).is_empty();
-            let is_kept = !self.is_whole || KEPT.contains(&builtin_name(row));
-            is_omitted.then_some((name, is_kept))
+            let definition = schema.by_name(name).ok()?;
+            let builtin = builtin_name(definition);
+            let is_set_by_entry =
+                self.attributes.contains_key(name) || self.set_by_dedicated_keys.contains(builtin);
+            if is_set_by_entry || !is_allowed_in_attributes_table(definition) {
+                return None;
+            }
+            let has_value = !comparable(definition, Some(values)).is_empty();
+            let is_kept = !self.removes_omitted || KEPT.contains(&builtin);
+            has_value.then_some(OmittedAttribute { name, is_kept })
         })
     }
 
     /// The attributes that differ, with their new values.
     pub(super) fn changes(&self, schema: &Schema, stored: Option<&StoredObject>) -> Vec<Attribute> {
-        let removed = self.omitted(schema, stored).filter(|(_, is_kept)| !is_kept);
+        let removed = self
+            .omitted(schema, stored)
+            .filter(|omitted| !omitted.is_kept);
         let names: BTreeSet<_> = self
             .attributes
             .keys()
-            .chain(removed.map(|(name, _)| name))
+            .chain(removed.map(|omitted| omitted.name))
             .collect();
         let differing = names.into_iter().filter_map(|name| {
-            let row = schema.by_name(name).ok()?;
+            let definition = schema.by_name(name).ok()?;
             let values = self.attributes.get(name);
-            let differs = comparable(row, values)
-                != comparable(row, stored.and_then(|stored| stored.attributes.get(name)));
+            let stored_values = stored.and_then(|stored| stored.attributes.get(name));
+            let differs = comparable(definition, values) != comparable(definition, stored_values);
             differs.then(|| Attribute {
                 name: name.clone(),
                 values: values.cloned().unwrap_or_default(),
@@ -235,16 +246,17 @@ impl Object {
 }
 
 /// Normalizes values for comparison, ignoring order. A false flag equals no value.
-fn comparable(row: &SchemaAttribute, texts: Option<&Vec<String>>) -> BTreeSet<String> {
+fn comparable(definition: &SchemaAttribute, texts: Option<&Vec<String>>) -> BTreeSet<String> {
     let texts = texts
         .into_iter()
         .flatten()
-        .filter(|text| row.syntax != AttributeSyntax::Flag || *text != "false");
+        .filter(|text| definition.syntax != AttributeSyntax::Flag || *text != "false");
     let normal = |text: &String| {
-        if is_reference(row) {
+        if is_reference(definition) {
             name_key(text)
         } else {
-            row.syntax
+            definition
+                .syntax
                 .parse(text)
                 .map_or_else(|_| text.clone(), |value| value.to_string())
         }

@@ -196,7 +196,7 @@ impl<'a> Plan<'a> {
         // with a secret revokes all others.
         if object.secret.is_none() {
             secrets.generated.append(&mut secrets.outdated);
-        } else if object.is_whole {
+        } else if object.removes_omitted {
             secrets.outdated.append(&mut secrets.generated);
         }
         self.leftovers.add_object(

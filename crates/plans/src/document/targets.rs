@@ -183,7 +183,7 @@ fn object(
 ) -> Result<Object> {
     let row = |number| builtin_row(schema, number);
     let mut app = Object::new(Kind::Service, name, place);
-    app.set(row(protocol.address()), address.cloned().as_slice())?;
+    app.set(row(protocol.url_attribute()), address.cloned().as_slice())?;
     if protocol == Protocol::Scim {
         let attributes = options.attributes();
         for (number, values) in attributes.map_err(|error| Error::input(error.message))? {

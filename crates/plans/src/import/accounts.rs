@@ -74,7 +74,7 @@ pub(super) struct AccountImporter {
     /// Whether the import changes accounts that exist already.
     pub(super) update: bool,
     /// Whether a permission error rejects only its line. Otherwise it stops the import.
-    pub(super) rejects_denied: bool,
+    pub(super) skips_denied: bool,
     /// Rules of privileged groups. No change may make an existing account match one.
     pub(super) privileged_rules: PrivilegedRules,
     /// The rules by which a sync's source writes accounts; `None` in a plain import. In a sync, a
@@ -101,7 +101,7 @@ impl AccountImporter {
             client: import.client.clone(),
             schema: import.schema.clone(),
             update: import.update,
-            rejects_denied: import.rejects_denied,
+            skips_denied: import.skips_denied,
             privileged_rules: PrivilegedRules::default(),
             writer: None,
             released: ReleasedValues::new(),
@@ -120,7 +120,7 @@ impl AccountImporter {
     /// The outcome of a failed line. A failure that concerns more than this line stops the import,
     /// because other lines would fail too.
     pub(super) fn failed(&self, username: String, failure: Error) -> LineOutcome {
-        Rejection::from_error(username, failure, self.rejects_denied)
+        Rejection::from_error(username, failure, self.skips_denied)
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected)
     }
 

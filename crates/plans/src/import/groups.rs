@@ -151,7 +151,7 @@ impl Import {
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
         let name = report_name(&group.line);
-        let rejection = Rejection::from_error(name, error, self.rejects_denied)?;
+        let rejection = Rejection::from_error(name, error, self.skips_denied)?;
         report.rejected(group.position, rejection)
     }
 
@@ -347,7 +347,7 @@ impl Import {
             }
             match self.send_group(&next_request, part.clone()).await {
                 Ok(changed) => group = Some(changed),
-                Err(error) if is_empty || !error.rejects_one_line(self.rejects_denied) => {
+                Err(error) if is_empty || !error.rejects_one_line(self.skips_denied) => {
                     return Err(error);
                 }
                 // Either a member or the group itself was rejected. To find out which, retry
@@ -365,7 +365,7 @@ impl Import {
                     for member in parts(part, 0) {
                         match self.send_group(&next_request, member).await {
                             Ok(changed) => group = Some(changed),
-                            Err(error) if error.rejects_one_line(self.rejects_denied) => {
+                            Err(error) if error.rejects_one_line(self.skips_denied) => {
                                 errors.push(error)
                             }
                             Err(error) => return Err(error),

@@ -84,7 +84,7 @@ pub(super) async fn set_all<R: Report>(
             }
             Err(failure) => {
                 let rejected =
-                    Rejection::from_error(line.login_name, failure, importer.rejects_denied)?;
+                    Rejection::from_error(line.login_name, failure, importer.skips_denied)?;
                 report.rejected(line.position, rejected)?;
             }
         }

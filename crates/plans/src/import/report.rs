@@ -47,7 +47,7 @@ pub trait Report {
     fn begin_groups(&mut self) {}
 
     /// The source has entries and values that are not imported.
-    fn pass_over(&mut self, counts: IgnoredLdifItemCounts);
+    fn report_ignored_items(&mut self, counts: IgnoredLdifItemCounts);
 
     /// The account of a line exists. Its result may follow later.
     fn accepted(&mut self, _username: &str) {}
@@ -281,9 +281,9 @@ impl Rejection {
     }
 
     /// Turns the error of a line's request into its rejection. Returns the error if it must stop
-    /// the whole import. With `rejects_denied`, a denied request fails only its own line.
-    pub(super) fn from_error(username: String, error: Error, rejects_denied: bool) -> Result<Self> {
-        if error.rejects_one_line(rejects_denied) {
+    /// the whole import. With `skips_denied`, a denied request fails only its own line.
+    pub(super) fn from_error(username: String, error: Error, skips_denied: bool) -> Result<Self> {
+        if error.rejects_one_line(skips_denied) {
             Ok(Self {
                 login_name: username,
                 error,

@@ -74,7 +74,7 @@ impl Client {
                 in_flight: IN_FLIGHT,
                 update: true,
                 creates_groups: true,
-                rejects_denied: true,
+                skips_denied: true,
             };
             let run = Run {
                 client: self,

@@ -121,7 +121,7 @@ impl Report for &mut RunReport {
         self.warnings.push(format!("warning for {name}: {text}"));
     }
 
-    fn pass_over(&mut self, _: IgnoredLdifItemCounts) {}
+    fn report_ignored_items(&mut self, _: IgnoredLdifItemCounts) {}
 
     fn loses(&mut self, name: &str, loss: &Loss) -> Result {
         self.losses += 1;

@@ -38,6 +38,14 @@ enum Outcome {
     NotStored,
 }
 
+/// Change of a source that stops its running sync.
+enum Interruption {
+    Paused,
+    Removed,
+    /// Its LDAP settings have changed. It remains due, and so is synced with the new ones.
+    SettingsChanged,
+}
+
 /// Runs until the server stops.
 pub(super) async fn run(frontend: Weak<Frontend>, client: Client) {
     // Dropping the set ends all syncs.
@@ -87,13 +95,13 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
     caller.if_not_leader = IfNotLeader::Refuse;
     // Dropping the sender ends the sync, also if this task is aborted.
     let (cancel_on_drop, cancelled) = oneshot::channel::<()>();
-    let work = read_and_apply(Arc::clone(frontend), client.clone(), caller.clone(), source);
+    let make_future = sync_job(Arc::clone(frontend), client.clone(), caller.clone(), source);
     // Converting and comparing the entries is CPU-bound and can take seconds.
     let runtime = Handle::current();
     let job = spawn_blocking(move || {
         runtime.block_on(async {
             tokio::select! {
-                run = work() => run,
+                run = make_future() => run,
                 _ = cancelled => None,
             }
         })
@@ -101,17 +109,18 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
     let mut cluster = frontend.service.cluster().watch();
     let leadership_lost = async { cluster.wait_for(|cluster| !cluster.leads()).await.map(drop) };
     let run = tokio::select! {
-        run = job => run.ok().flatten(),
-        interrupted = interruption(frontend, &settings) => match interrupted {
-            Some(paused) => Some(paused),
-            None => return Outcome::Abandoned,
+        joined = job => match joined {
+            Ok(Some(run)) => run,
+            // The source has no LDAP settings, or the job has panicked.
+            Ok(None) | Err(_) => return Outcome::NotStored,
+        },
+        interruption = wait_for_interruption(frontend, &settings) => match interruption {
+            Interruption::Paused => failure("the source was paused during the sync"),
+            Interruption::Removed | Interruption::SettingsChanged => return Outcome::Abandoned,
         },
         _ = leadership_lost => return Outcome::Abandoned,
     };
     drop(cancel_on_drop);
-    let Some(run) = run else {
-        return Outcome::NotStored;
-    };
     let run = SourceRun {
         request: request.as_ref().map(|request| request.revision),
         is_dry_run: request.is_some_and(|request| request.is_dry_run),
@@ -151,10 +160,7 @@ fn log_result(name: &str, run: &SourceRun) {
 
 /// Waits for a reason to stop a sync that began with these settings. A pause that was already in
 /// effect then is no such reason.
-///
-/// Returns a failure to store if the source is paused. Returns `None` if it is removed, or if its
-/// LDAP settings change: with new settings, the source remains due.
-async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<SourceRun> {
+async fn wait_for_interruption(frontend: &Frontend, settings: &SourceSettings) -> Interruption {
     let mut was_paused = settings.is_paused;
     loop {
         sleep(TICK).await;
@@ -162,12 +168,14 @@ async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<
             continue;
         };
         let mut all = sources.into_iter().map(|source| source.settings);
-        let current = all.find(|other| other.name == settings.name)?;
+        let Some(current) = all.find(|other| other.name == settings.name) else {
+            return Interruption::Removed;
+        };
         if current.is_paused && !was_paused {
-            return Some(failure("the source was paused during the sync"));
+            return Interruption::Paused;
         }
         if current.ldap != settings.ldap {
-            return None;
+            return Interruption::SettingsChanged;
         }
         was_paused = current.is_paused;
     }
@@ -176,7 +184,7 @@ async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<
 /// Returns the sync as a closure. The closure can move to the blocking thread, and creates its
 /// future there, so the future need not be `Send`. It yields `None` if the source has no LDAP
 /// settings.
-fn read_and_apply(
+fn sync_job(
     frontend: Arc<Frontend>,
     client: Client,
     caller: Caller,

@@ -120,7 +120,7 @@ impl Accounts<'_> {
         let round = sweep.to_update.split_off(left_for_later);
         let proposals: Vec<_> = round
             .into_iter()
-            .map(|account| Operation::FollowInactivity { account })
+            .map(|account| Operation::HandleInactivity { account })
             .map(|operation| self.service.propose_audited(operation))
             .collect();
         // Wait for all proposals, and return the first error.

@@ -166,7 +166,7 @@ impl PasswordGuessThrottle {
         let leader_to_ask = if asks_leader { leader } else { None };
         if let Some(node) = leader_to_ask {
             let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Unchecked);
-            if let Some(decision) = node.count_guess(guess).await
+            if let Some(decision) = node.report_password_attempt(guess).await
                 && !decision.wait.is_zero()
             {
                 return Err(self.refuse(decision.wait));
@@ -182,7 +182,7 @@ impl PasswordGuessThrottle {
             self.counters.lock().record_success(origin, Instant::now());
             if let Some(node) = leader_to_ask {
                 let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
-                node.count_guess(guess).await;
+                node.report_password_attempt(guess).await;
             }
             return Ok(PasswordCheckResult::Right);
         }
@@ -293,7 +293,7 @@ impl PasswordGuessThrottle {
         self.report(caller, username, Some(local_count.failures));
         if let Some(node) = leader {
             let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(digest.0));
-            if let Some(decision) = node.count_guess(guess).await {
+            if let Some(decision) = node.report_password_attempt(guess).await {
                 return decision.must_lock;
             }
         }

@@ -1,10 +1,10 @@
-//! Exchange of messages between the command with which an admin invites a server or another
-//! admin, and the invited machine. The Raft leader keeps the messages in memory only.
+//! Invitations of servers and admins. The leader relays messages between the *inviter*, a CLI
+//! process that an admin runs, and the *invitee*, the machine of the new server or admin. It keeps
+//! the messages in memory only.
 //!
 //! The messages are authenticated with a secret that no server knows, so this module does not check
-//! them. The inviting command signs only one certificate for each invitation. If the Raft leader
-//! changes, the inviting command and the invited machine repeat their last message at the new
-//! leader.
+//! them. The inviter signs only one certificate for each invitation. If the leader changes, both
+//! parties repeat their last message at the new leader.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,47 +15,46 @@ use tracing::info;
 
 use crate::{Caller, DirectoryService, ServiceError};
 
-/// Time after which an invitation is forgotten if the inviting command has not renewed it. Until
-/// then, the invited machine can fetch a lost answer again, even if the command has ended.
+/// Time after which an invitation is forgotten if the inviter has not renewed it. Until then, the
+/// invitee can fetch a lost answer again, even if the inviter has exited.
 const INVITATION_TTL: Duration = Duration::from_secs(15);
 
 /// Identifier of an invitation. It is derived from the invitation's secret without revealing it.
 pub type InvitationId = [u8; 32];
 
-/// Request of an invited machine, with the answer of the inviting command.
+/// Request of an invitee, with the answer of the inviter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exchange {
-    /// Request of the invited machine, authenticated with the secret of the invitation.
+    /// Request of the invitee, authenticated with the secret of the invitation.
     pub request: Vec<u8>,
-    /// Answer of the inviting command, authenticated with the secret of the invitation.
+    /// Answer of the inviter, authenticated with the secret of the invitation.
     pub answer: Vec<u8>,
 }
 
-/// Message of the command that invites a server or an admin.
+/// Message of the inviter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InviteCommandMessage {
-    /// Answer to a request of the invited machine, if there is one.
+    /// Answer to a request of the invitee, if there is one.
     pub answer: Option<Exchange>,
-    /// Whether the inviting command ends with this message, so that nobody will answer further
-    /// requests.
+    /// Whether the inviter ends with this message, so that nobody will answer further requests.
     pub last: bool,
 }
 
-/// Request of an invited machine that waits for an answer.
+/// Request of an invitee, with its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PendingInviteeRequest {
-    /// Request of the invited machine, authenticated with the secret of the invitation.
+pub struct InviteeRequest {
+    /// Request of the invitee, authenticated with the secret of the invitation.
     pub request: Vec<u8>,
-    /// Network address of the invited machine.
+    /// Network address of the invitee.
     pub from: ClientAddress,
 }
 
-/// State of an invitation as the invited machine sees it.
+/// State of an invitation as the invitee sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InvitationStatusForInvitee {
-    /// Whether the inviting command is still running.
+    /// Whether the inviter is still running.
     pub is_open: bool,
-    /// Answer to the last request of the invited machine, if there is one yet.
+    /// Answer to the last request of the invitee, if there is one yet.
     pub answer: Option<Vec<u8>>,
 }
 
@@ -66,70 +65,64 @@ pub(crate) struct OpenClusterInvitations(Mutex<BTreeMap<InvitationId, OpenCluste
 #[derive(Debug)]
 struct OpenClusterInvitation {
     expires: Instant,
-    /// Whether the inviting command is still running.
-    is_open: bool,
-    /// The last request of the invited machine. It stays here after it has been answered.
-    waiting: Option<PendingInviteeRequest>,
-    /// The last request that the inviting command has answered, with its answer.
+    is_inviter_running: bool,
+    /// The last request of the invitee, whether or not it has been answered.
+    last_request: Option<InviteeRequest>,
+    /// The last request that the inviter has answered, with its answer.
     answered: Option<Exchange>,
 }
 
-/// State of an invitation after the inviting command has renewed it.
+/// State of an invitation after the inviter has renewed it.
 #[derive(Debug, PartialEq, Eq)]
-struct InvitationStatus {
+struct RenewalOutcome {
     /// Whether the invitation is new to this server.
     is_new: bool,
-    /// Whether the last message of the inviting command contained a new answer.
-    is_answered: bool,
-    /// Last request of the invited machine, if there is one.
-    waiting: Option<PendingInviteeRequest>,
+    /// Whether the last message of the inviter contained a new answer.
+    has_new_answer: bool,
+    /// Last request of the invitee, if there is one.
+    last_request: Option<InviteeRequest>,
 }
 
 impl OpenClusterInvitations {
-    /// Opens or renews an invitation, and stores the answer to the invited machine if there is one.
-    fn renew(&self, id: InvitationId, message: InviteCommandMessage) -> InvitationStatus {
+    /// Opens or renews an invitation, and stores the answer to the invitee if there is one.
+    fn renew(&self, id: InvitationId, message: InviteCommandMessage) -> RenewalOutcome {
         let mut invitations = self.0.lock();
         let now = Instant::now();
         invitations.retain(|_, invitation| invitation.expires > now);
         let is_new = !invitations.contains_key(&id);
         let invitation = invitations.entry(id).or_insert(OpenClusterInvitation {
             expires: now,
-            is_open: true,
-            waiting: None,
+            is_inviter_running: true,
+            last_request: None,
             answered: None,
         });
         invitation.expires = now + INVITATION_TTL;
-        invitation.is_open = !message.last;
-        let is_answered = message.answer.is_some() && message.answer != invitation.answered;
-        if is_answered {
+        invitation.is_inviter_running = !message.last;
+        let has_new_answer = message.answer.is_some() && message.answer != invitation.answered;
+        if has_new_answer {
             invitation.answered = message.answer;
         }
-        InvitationStatus {
+        RenewalOutcome {
             is_new,
-            is_answered,
-            waiting: invitation.waiting.clone(),
+            has_new_answer,
+            last_request: invitation.last_request.clone(),
         }
     }
 
-    /// Stores a request of the invited machine. Returns the answer if the inviting command has
-    /// already sent one.
-    fn submit(
-        &self,
-        id: &InvitationId,
-        waiting: PendingInviteeRequest,
-    ) -> InvitationStatusForInvitee {
+    /// Stores a request of the invitee. Returns the answer if the inviter has already sent one.
+    fn submit(&self, id: &InvitationId, incoming: InviteeRequest) -> InvitationStatusForInvitee {
         let mut invitations = self.0.lock();
         let invitation = invitations.get_mut(id);
         let Some(invitation) = invitation.filter(|found| found.expires > Instant::now()) else {
             return InvitationStatusForInvitee::default();
         };
         let answer = match &invitation.answered {
-            Some(exchange) if exchange.request == waiting.request => Some(exchange.answer.clone()),
+            Some(exchange) if exchange.request == incoming.request => Some(exchange.answer.clone()),
             Some(_) | None => None,
         };
-        invitation.waiting = Some(waiting);
+        invitation.last_request = Some(incoming);
         InvitationStatusForInvitee {
-            is_open: invitation.is_open,
+            is_open: invitation.is_inviter_running,
             answer,
         }
     }
@@ -150,41 +143,39 @@ impl DirectoryService {
 }
 
 impl Invitations<'_> {
-    /// Opens or renews an invitation of a server or admin, and stores the answer to the invited
-    /// machine. Returns the last request of the invited machine. `invited` names the invitee in the
-    /// logs.
+    /// Opens or renews an invitation of a server or admin, and stores the answer to the invitee.
+    /// Returns the last request of the invitee. `invited` names the invitee in the logs.
     pub async fn renew(
         self,
         caller: &Caller,
         id: InvitationId,
         invited: &str,
         message: InviteCommandMessage,
-    ) -> Result<Option<PendingInviteeRequest>, ServiceError> {
+    ) -> Result<Option<InviteeRequest>, ServiceError> {
         let principal = self
             .service
             .permissions()
             .authorize_cluster_change(caller)
             .await?;
         let by = principal.actor();
-        let status = self.service.invitations.renew(id, message);
+        let renewal = self.service.invitations.renew(id, message);
         let audit = self.service.audit();
-        if status.is_new {
+        if renewal.is_new {
             info!(event = "invited", invited, %by, "{by} invites {invited}");
             audit.record_admin_action(caller, &principal, "invite", invited, Vec::new());
         }
-        if status.is_answered
-            && let Some(PendingInviteeRequest { from, .. }) = &status.waiting
+        if renewal.has_new_answer
+            && let Some(InviteeRequest { from, .. }) = &renewal.last_request
         {
             info!(event = "invitation_answered", invited, %from, %by, "{by} answered the request \
                 from {invited} at {from}");
             let added = vec![from.to_string()];
             audit.record_admin_action(caller, &principal, "answer_invitation", invited, added);
         }
-        Ok(status.waiting)
+        Ok(renewal.last_request)
     }
 
-    /// Stores a request of the invited machine. Returns the answer if the inviting command has
-    /// already sent one.
+    /// Stores a request of the invitee. Returns the answer if the inviter has already sent one.
     pub fn submit_request(
         self,
         caller: &Caller,
@@ -193,8 +184,8 @@ impl Invitations<'_> {
     ) -> Result<InvitationStatusForInvitee, ServiceError> {
         self.service.node.check_leader()?;
         let from = caller.address.clone();
-        let pending = PendingInviteeRequest { request, from };
-        Ok(self.service.invitations.submit(id, pending))
+        let incoming = InviteeRequest { request, from };
+        Ok(self.service.invitations.submit(id, incoming))
     }
 }
 
@@ -202,9 +193,9 @@ impl Invitations<'_> {
 mod tests {
     use super::*;
 
-    fn waiting(request: &[u8]) -> PendingInviteeRequest {
-        PendingInviteeRequest {
-            request: request.to_vec(),
+    fn request(bytes: &[u8]) -> InviteeRequest {
+        InviteeRequest {
+            request: bytes.to_vec(),
             from: ClientAddress::parse("10.0.0.4").expect("an address"),
         }
     }
@@ -212,23 +203,23 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_answer_belongs_to_one_request_of_an_open_invitation() {
         let (all, id) = (OpenClusterInvitations::default(), [1; 32]);
-        let holding = |is_new, is_answered, waiting| InvitationStatus {
+        let holding = |is_new, has_new_answer, last_request| RenewalOutcome {
             is_new,
-            is_answered,
-            waiting,
+            has_new_answer,
+            last_request,
         };
         let taken = |is_open, answer: Option<&[u8]>| InvitationStatusForInvitee {
             is_open,
             answer: answer.map(<[u8]>::to_vec),
         };
-        assert_eq!(all.submit(&id, waiting(b"early")), taken(false, None));
+        assert_eq!(all.submit(&id, request(b"early")), taken(false, None));
         let nothing = InviteCommandMessage::default();
         assert_eq!(all.renew(id, nothing.clone()), holding(true, false, None));
         assert_eq!(
-            all.submit(&[2; 32], waiting(b"another")),
+            all.submit(&[2; 32], request(b"another")),
             taken(false, None)
         );
-        assert_eq!(all.submit(&id, waiting(b"one")), taken(true, None));
+        assert_eq!(all.submit(&id, request(b"one")), taken(true, None));
 
         let answer = Exchange {
             request: b"one".to_vec(),
@@ -238,13 +229,12 @@ mod tests {
             answer: Some(answer),
             last: false,
         };
-        let one = Some(waiting(b"one"));
-        for is_answered in [true, false] {
+        let one = Some(request(b"one"));
+        for has_new_answer in [true, false] {
             let status = all.renew(id, answered.clone());
-            assert_eq!(status, holding(false, is_answered, one.clone()));
+            assert_eq!(status, holding(false, has_new_answer, one.clone()));
         }
-        // The invited machine can fetch a lost answer again, even after the inviting command has
-        // ended.
+        // The invitee can fetch a lost answer again, even after the inviter has ended.
         for last in [false, true] {
             all.renew(
                 id,
@@ -253,14 +243,14 @@ mod tests {
                     ..answered.clone()
                 },
             );
-            assert_eq!(all.submit(&id, waiting(b"one")), taken(!last, Some(b"yes")));
+            assert_eq!(all.submit(&id, request(b"one")), taken(!last, Some(b"yes")));
         }
-        assert_eq!(all.submit(&id, waiting(b"two")), taken(false, None));
-        let two = Some(waiting(b"two"));
+        assert_eq!(all.submit(&id, request(b"two")), taken(false, None));
+        let two = Some(request(b"two"));
         assert_eq!(all.renew(id, nothing.clone()), holding(false, false, two));
 
         tokio::time::advance(INVITATION_TTL).await;
-        assert_eq!(all.submit(&id, waiting(b"one")), taken(false, None));
+        assert_eq!(all.submit(&id, request(b"one")), taken(false, None));
         assert_eq!(all.renew(id, nothing), holding(true, false, None));
     }
 }

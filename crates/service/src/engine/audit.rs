@@ -236,7 +236,12 @@ impl Audit<'_> {
         let selector = ObjectSelector::Username(name.clone());
         let view = self.service.node.read();
         // The outer result is that of reading, and the inner one whether the account exists.
-        view.is_ok_and(|view| matches!(selector.find_in(&view, |id| view.object(id)), Ok(Ok(_))))
+        view.is_ok_and(|view| {
+            matches!(
+                selector.find_with_aliases(&view, |id| view.object(id)),
+                Ok(Ok(_))
+            )
+        })
     }
 
     /// Rate-limits the lines that any client can cause. Returns `None` if this second's limit is
@@ -464,10 +469,11 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
         }
         Operation::Delegation(step) => delegation::line(step),
         Operation::NoteSweep(_) => ("note_sweep", AuditLine::default()),
-        Operation::PassDeadline => ("pass_deadline", AuditLine::default()),
+        Operation::RunDueTask => ("pass_deadline", AuditLine::default()),
         Operation::ControlTarget(request) => {
             let mut line = selector_line(&request.app);
-            line.attributes = vec![schema.name(request.protocol.address()).name.into_owned()];
+            let attribute = request.protocol.url_attribute();
+            line.attributes = vec![schema.name(attribute).name.into_owned()];
             let action = match request.control {
                 Control::Pause => "pause_deliveries",
                 Control::Resume => "resume_deliveries",
@@ -480,7 +486,7 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
             (action, line)
         }
         Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
-        Operation::AskTargets(question) => ("ask_receivers", account_id_line(question.account)),
+        Operation::RecheckTargets(question) => ("ask_receivers", account_id_line(question.account)),
         Operation::MarkDone(mark) => {
             let mut line = account_id_line(mark.account);
             let app = vec![ObjectSelector::AccountId(mark.app).to_string()];
@@ -531,9 +537,9 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
             ("revoke_tokens", line)
         }
         Operation::NoteTokenUse { token } => ("use_token", named(&token.to_string())),
-        Operation::ListAddress(tried) => ("list_address", account_id_line(tried.app)),
+        Operation::NoteRejectedUrl(tried) => ("list_address", account_id_line(tried.app)),
         Operation::NoteLogin { account } => ("note_login", account_id_line(*account)),
-        Operation::FollowInactivity { account } => ("follow_dormancy", account_id_line(*account)),
+        Operation::HandleInactivity { account } => ("follow_dormancy", account_id_line(*account)),
         Operation::DeleteUnusedInvitation { account } => ("delete", account_id_line(*account)),
         Operation::ReplaceRefreshToken { grant, .. } => {
             ("refresh_grant", named(&grant.to_string()))

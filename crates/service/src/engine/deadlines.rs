@@ -1,7 +1,7 @@
 //! The leader's task that processes deadlines: it expires memberships and sessions, and records
 //! when accounts become valid or expire.
 //!
-//! The command `PassDeadline` names no deadline: it processes the earliest one that is due when it
+//! The command `RunDueTask` names no deadline: it processes the earliest one that is due when it
 //! is applied. So this module only decides how many commands to propose, and when.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -66,9 +66,9 @@ impl DirectoryService {
             task,
             DueTask::EndMembership(_) | DueTask::PassValidity(_) | DueTask::ApplyRule(_)
         ) {
-            return self.propose_audited(Operation::PassDeadline).await;
+            return self.propose_audited(Operation::RunDueTask).await;
         }
-        let command = self.own_command(Operation::PassDeadline);
+        let command = self.own_command(Operation::RunDueTask);
         self.propose_command(IfNotLeader::Refuse, command).await?;
         Ok(())
     }

@@ -69,7 +69,9 @@ impl DirectoryService {
         if let Some(request) = request {
             // The first attempt may still be in the log, so apply the log before looking for its
             // outcome.
-            self.node.settle(caller.if_not_leader).await?;
+            self.node
+                .wait_log_applied_anywhere(caller.if_not_leader)
+                .await?;
             if self.node.read()?.outcome(&request)?.is_some() {
                 return Ok(());
             }

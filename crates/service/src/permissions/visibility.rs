@@ -177,7 +177,7 @@ impl Visibility {
         view: &ReadView,
         selector: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
-        selector.find_in(view, |id| self.object(view, id))
+        selector.find_with_aliases(view, |id| self.object(view, id))
     }
 
     /// Reads an object with all its attributes; `None` if it is hidden.

@@ -262,7 +262,7 @@ impl Deliveries<'_> {
     ) -> Result<(), ServiceError> {
         let service = self.service;
         if !apps.is_empty() {
-            let command = service.own_command(Operation::AskTargets(Recheck { account, apps }));
+            let command = service.own_command(Operation::RecheckTargets(Recheck { account, apps }));
             service
                 .propose_command(IfNotLeader::Forward, command)
                 .await?;
@@ -343,7 +343,7 @@ impl Deliveries<'_> {
             let Some(app) = view.object(&line.app)? else {
                 continue;
             };
-            if !app.text(Protocol::Scim.address()).is_empty() || !is_app(&app) {
+            if !app.text(Protocol::Scim.url_attribute()).is_empty() || !is_app(&app) {
                 continue;
             }
             let Some(advice) = manual_step(&app, line) else {

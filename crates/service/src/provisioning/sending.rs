@@ -209,7 +209,7 @@ impl Deliveries<'_> {
             id: stored.id,
             options: Options::for_app(&view.app),
             header,
-            address: view.app.text(stored.id.protocol.address()).to_owned(),
+            address: view.app.text(stored.id.protocol.url_attribute()).to_owned(),
             secrets: secrets.collect(),
             cluster: self.service.node.cluster().borrow().cluster_id.clone(),
         };

@@ -228,7 +228,7 @@ impl TargetView {
         Ok(Status {
             id: target.id,
             app: self.app.username().to_owned(),
-            address: self.app.text(target.id.protocol.address()).to_owned(),
+            address: self.app.text(target.id.protocol.url_attribute()).to_owned(),
             secret_fingerprint: String::new(),
             header_fingerprint: String::new(),
             lacks: Options::for_app(&self.app)

@@ -221,7 +221,7 @@ impl ReadView {
         &self,
         selector: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
-        selector.find_in(self, |id| self.object(id))
+        selector.find_with_aliases(self, |id| self.object(id))
     }
 
     /// The object that has this text as the value of a unique attribute.

@@ -84,9 +84,9 @@ fn action() -> impl Strategy<Value = Action> {
             ("move", admin(), set(account(number), "department", department)),
             ("restore", admin(), Operation::Restore { target: account(number) }),
             ("restore", admin(), Operation::Restore { target: group(either) }),
-            ("dormancy", server.clone(), Operation::FollowInactivity { account: object_id(number) }),
+            ("dormancy", server.clone(), Operation::HandleInactivity { account: object_id(number) }),
         ];
-        prop_oneof![1 => select(rare), 12 => select(usual), 3 => Just(("deadline", server, Operation::PassDeadline))]
+        prop_oneof![1 => select(rare), 12 => select(usual), 3 => Just(("deadline", server, Operation::RunDueTask))]
     })
 }
 

@@ -126,7 +126,7 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
         return Ok(Reply::To(Url::Providers.into()));
     };
     let mut draft = Draft::new(preset);
-    let form = draft.form(visit, visit.is_form());
+    let form = draft.form(visit, visit.is_form_submission());
     let settings = &draft.settings;
     let name = if settings.name.is_empty() {
         "NAME"
@@ -143,7 +143,7 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
         .link("Cancel", Url::Providers)
         .section(registration)
         .section(PageSection::new("Settings").form(form));
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
     let existing = providers.list(&visit.caller, Some(&settings.name)).await?;

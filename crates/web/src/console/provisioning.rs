@@ -134,7 +134,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (TargetSpec, Page) {
             "For example https://audit.example.org/hook.",
         ),
     };
-    let mut form = BoundFields::new(visit.is_form().then_some(&visit.form));
+    let mut form = BoundFields::new(visit.is_form_submission().then_some(&visit.form));
     form.text("app", "App", &mut spec.app)
         .help(app_help)
         .require()

@@ -268,7 +268,7 @@ pub(super) fn is_password_link(path: Path) -> bool {
 
 /// Executes the form of a request, and creates the page or redirect that answers it.
 pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
-    let Some((route, name)) = find(visit.is_form(), &visit.path) else {
+    let Some((route, name)) = find(visit.is_form_submission(), &visit.path) else {
         return Ok(not_found_page(visit).into());
     };
     if visit.visitor.must_add_factor && route.visitors != Visitors::All {

@@ -91,7 +91,7 @@ impl Visit {
 
     /// Whether the request is a form submission. A submitted form is never empty: it has a CSRF
     /// token.
-    pub(super) fn is_form(&self) -> bool {
+    pub(super) fn is_form_submission(&self) -> bool {
         !self.form.is_empty()
     }
 

@@ -102,9 +102,9 @@ impl DirectoryModelFromCommittedLog {
             | Asks::RevokeTokens { .. }
             | Asks::NoteTokenUse { .. }
             | Asks::NoteLogin { .. }
-            | Asks::ListAddress { .. }
+            | Asks::NoteRejectedUrl { .. }
             | Asks::DeleteUnusedInvitation { .. }
-            | Asks::FollowInactivity { .. }
+            | Asks::HandleInactivity { .. }
             | Asks::ReplaceRefreshToken { .. }
             | Asks::RedeemGrant { .. }
             | Asks::ReleaseGrant { .. }
@@ -127,10 +127,10 @@ impl DirectoryModelFromCommittedLog {
             | Asks::Source(_)
             | Asks::Join(_)
             | Asks::Delegation(_)
-            | Asks::PassDeadline
+            | Asks::RunDueTask
             | Asks::ControlTarget(_)
             | Asks::ReportDeliveries(_)
-            | Asks::AskTargets(_)
+            | Asks::RecheckTargets(_)
             | Asks::MarkDone(_)
             | Asks::RaiseLevel { .. } => false,
         };

@@ -70,7 +70,7 @@ pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> 
         in_flight: 1,
         update: args.update,
         creates_groups: true,
-        rejects_denied: false,
+        skips_denied: false,
     };
     let report = ImportReporter::new(context.out, &origin, None, args.dry_run)?;
     let mut report = Recorder::new(report, &import);

@@ -147,7 +147,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         in_flight: usize::from(args.options.in_flight),
         update,
         creates_groups: true,
-        rejects_denied: false,
+        skips_denied: false,
     };
     let planner = RealmPlanner::new(&import, &owner).await?;
     check_has_users(&args, &survey, &planner, context)?;
@@ -319,7 +319,7 @@ async fn write_users(
     let users = ReceiverStream::new(receiver);
     plan.write(import, users, &rules, mfa_group, report).await?;
     let ignored = reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
-    report.pass_over(ignored);
+    report.report_ignored_items(ignored);
     Ok(())
 }
 

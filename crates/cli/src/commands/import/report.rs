@@ -520,7 +520,7 @@ impl Report for ImportReporter {
         self.groups.get_or_insert_default();
     }
 
-    fn pass_over(&mut self, counts: IgnoredLdifItemCounts) {
+    fn report_ignored_items(&mut self, counts: IgnoredLdifItemCounts) {
         self.ignored_items = counts;
     }
 

@@ -161,7 +161,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     fn find_each(&self, accounts: &[ObjectSelector]) -> Result<Vec<DirectoryObject>, V::Error> {
         let mut found = BTreeMap::new();
         for selector in accounts.iter().take(AccountInvitation::BATCH_MAX) {
-            let account = selector.find_in(self.view, |id| self.view.object(id))?;
+            let account = selector.find_with_aliases(self.view, |id| self.view.object(id))?;
             found.extend(account.ok().map(|account| (account.id, account)));
         }
         Ok(found.into_values().collect())

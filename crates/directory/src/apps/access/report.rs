@@ -364,7 +364,7 @@ impl<'a, V: StateView> Period<'a, V> {
         }
         // Nothing matched during the period. The present tells which obstacle to report.
         let present = timeline.present;
-        let obstacle = match selector.find_in(present, |id| present.object(id))? {
+        let obstacle = match selector.find_with_aliases(present, |id| present.object(id))? {
             Ok(object) => Obstacle::Absent(object.name().to_owned()),
             Err(_) => Obstacle::Missing(selector.clone()),
         };

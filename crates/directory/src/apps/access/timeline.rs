@@ -224,7 +224,7 @@ impl<'a, V: StateView> Timeline<'a, V> {
             ObjectSelector::Username(name) => name.to_string(),
             ObjectSelector::GroupName(name) => name.to_string(),
         };
-        let holder = selector.find_in(self.present, |id| self.present.object(id))?;
+        let holder = selector.find_with_aliases(self.present, |id| self.present.object(id))?;
         let deleted = self
             .deletions()
             .iter()

@@ -136,14 +136,14 @@ impl Command {
                 TokenSelector::AllOfAccount(account) => hash.tag(16).tag(2).selector(account),
             },
             Operation::NoteTokenUse { token } => hash.tag(17).bytes(token.as_bytes()),
-            Operation::ListAddress(tried) => hash
+            Operation::NoteRejectedUrl(tried) => hash
                 .tag(52)
                 .bytes(tried.app.as_bytes())
                 .number(tried.kind.tried_attribute().0.into())
                 .bytes(tried.address.as_bytes()),
             Operation::NoteLogin { account } => hash.tag(25).bytes(account.as_bytes()),
             Operation::DeleteUnusedInvitation { account } => hash.tag(26).bytes(account.as_bytes()),
-            Operation::FollowInactivity { account } => hash.tag(54).bytes(account.as_bytes()),
+            Operation::HandleInactivity { account } => hash.tag(54).bytes(account.as_bytes()),
             Operation::ReplaceRefreshToken {
                 grant,
                 presented,
@@ -235,7 +235,7 @@ impl Command {
                 .number(cursor.passes.into())
                 .number(cursor.last_pass_end.0)
                 .bytes(cursor.account.as_bytes()),
-            Operation::PassDeadline => hash.tag(43),
+            Operation::RunDueTask => hash.tag(43),
             Operation::ControlTarget(control) => {
                 hash.tag(44)
                     .selector(&control.app)
@@ -252,7 +252,7 @@ impl Command {
                 }
             }
             Operation::ReportDeliveries(report) => hash.tag(45).number(report.base_revision.0),
-            Operation::AskTargets(recheck) => hash.tag(50).bytes(recheck.account.as_bytes()),
+            Operation::RecheckTargets(recheck) => hash.tag(50).bytes(recheck.account.as_bytes()),
             Operation::MarkDone(mark) => hash
                 .tag(51)
                 .bytes(mark.account.as_bytes())

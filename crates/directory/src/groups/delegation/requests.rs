@@ -237,7 +237,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
-        let group = match group.find_in(view, |id| view.object(id))? {
+        let group = match group.find_with_aliases(view, |id| view.object(id))? {
             Ok(group) => group,
             Err(missing) => {
                 // Clients that cannot create groups must not learn which groups exist.
@@ -298,7 +298,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let user = find_account(view, account)?;
         // A request needs the same permission as an edit of the own account.
         self.check_permissions(Action::Change(&user, &[], PasswordAction::Keep))?;
-        match group.find_in(view, |id| view.object(id))? {
+        match group.find_with_aliases(view, |id| view.object(id))? {
             Ok(group) if takes_requests(&group) && may_request(view, self.stamp.time, &user)? => {
                 Ok(RequestKey {
                     account,

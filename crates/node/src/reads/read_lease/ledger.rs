@@ -200,7 +200,7 @@ impl Ledger {
     }
 
     /// Records that all leases have the changes up to this revision.
-    pub(super) fn settle(&mut self, revision: Revision) {
+    pub(super) fn mark_settled(&mut self, revision: Revision) {
         self.settled = self.settled.max(revision);
     }
 

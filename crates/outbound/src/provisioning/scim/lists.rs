@@ -85,7 +85,7 @@ impl Scan {
     /// Sends one request, or checks one page of copies. Returns whether the scan has ended,
     /// because it is complete or has failed [`FAILURES_MAX`] times in a row.
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
-        if sender.must_yield(Priority::Normal) {
+        if sender.is_paused_or_preempted(Priority::Normal) {
             return Ok(false);
         }
         sender.worker.service.deliveries().check_leader()?;

@@ -132,14 +132,14 @@ impl<'a> Sender<'a> {
     }
 
     /// Whether the target must not get a request now, or more urgent work waits.
-    pub(super) fn must_yield(&self, priority: Priority) -> bool {
+    pub(super) fn is_paused_or_preempted(&self, priority: Priority) -> bool {
         let has_urgent_work = !self.urgent_changes.is_empty();
         self.worker.is_paused() || (priority == Priority::Normal && has_urgent_work)
     }
 
     /// Sends the first objects of a queue. Those that the round does not reach stay in it.
     pub(super) async fn send(&mut self, queue: &mut Queue, priority: Priority) -> Result<(), Stop> {
-        if queue.is_empty() || self.must_yield(priority) {
+        if queue.is_empty() || self.is_paused_or_preempted(priority) {
             return Ok(());
         }
         let mut tasks = Vec::new();
@@ -436,11 +436,11 @@ impl<'a> Sender<'a> {
     /// Whether the next request may be sent. Normal work first waits a little during a burst of
     /// changes. Fails if this server is no longer the leader.
     async fn may_send(&mut self, priority: Priority) -> Result<bool, Stop> {
-        if priority == Priority::Normal && !self.must_yield(priority) {
+        if priority == Priority::Normal && !self.is_paused_or_preempted(priority) {
             self.worker.yield_to_burst().await;
         }
         self.worker.service.deliveries().check_leader()?;
-        Ok(!self.must_yield(priority))
+        Ok(!self.is_paused_or_preempted(priority))
     }
 
     /// Decides whether the object or the target is at fault. An unclear failure is blamed on the
@@ -463,7 +463,7 @@ impl<'a> Sender<'a> {
             }
         };
         if failure.blame == Blame::Unclear {
-            if self.must_yield(priority) {
+            if self.is_paused_or_preempted(priority) {
                 return Err(failure);
             }
             match self.remote.probe(Kind::User).await {

@@ -10,7 +10,7 @@ use crate::{
     Error, Result,
     app::{self, attribute::KEYED_ATTRIBUTES, batch::Batch},
     document::{
-        directory::{Directory, Kind, builtin_name, is_listed},
+        directory::{Directory, Kind, builtin_name, is_allowed_in_attributes_table},
         file::Document,
         members::Members,
         object::Object,
@@ -47,7 +47,7 @@ impl Spec {
         if let Some(app) = self.app(apps) {
             let names = Schema::builtin().rows().iter().map(builtin_name);
             self.object
-                .keyed
+                .set_by_dedicated_keys
                 .extend(names.filter(|name| app.decides(name)));
         }
     }
@@ -157,12 +157,13 @@ impl Reader<'_> {
             .rows()
             .iter()
             .filter(|row| has_own_key(row));
-        object.keyed = keyed.map(builtin_name).collect();
+        object.set_by_dedicated_keys = keyed.map(builtin_name).collect();
         // A whole object loses the attributes that its entry omits. That applies to all entries of
         // a file with `whole`, and to the groups and services of a file with `managed_by`.
-        object.is_whole =
+        object.removes_omitted =
             self.is_whole || (self.owner.is_some() && ["group", "service"].contains(&label));
-        let is_allowed = |row: &SchemaAttribute| is_listed(row) && !has_own_key(row);
+        let is_allowed =
+            |row: &SchemaAttribute| is_allowed_in_attributes_table(row) && !has_own_key(row);
         let checked = object
             .set_all(self.schema, attributes, is_allowed)
             .and_then(|()| self.set_owner(&mut object));

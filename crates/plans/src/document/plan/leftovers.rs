@@ -50,9 +50,10 @@ impl Leftovers {
         };
         let kept = object
             .omitted(schema, Some(stored))
-            .filter(|(_, is_kept)| *is_kept);
+            .filter(|omitted| omitted.is_kept)
+            .map(|omitted| omitted.name);
         let mut changes: Vec<_> = kept
-            .map(|(name, _)| Change::between(name, &stored.attributes[name], &[]))
+            .map(|name| Change::between(name, &stored.attributes[name], &[]))
             .collect();
         // An entry that supplies a secret accounts for no generated one. Otherwise the default is
         // one generated secret if the app needs a secret, and none if not.

@@ -80,7 +80,7 @@ impl AccountImporter {
         if line.replaces_password
             && result.is_err()
             && let Err(error) = self.write(&mut without_password(line)).await
-            && !error.rejects_one_line(self.rejects_denied)
+            && !error.rejects_one_line(self.skips_denied)
         {
             return Err(error);
         }

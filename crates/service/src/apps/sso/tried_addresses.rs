@@ -40,7 +40,7 @@ impl Sso<'_> {
                 .pending_addresses(&app)
                 .any(|waiting| waiting == address));
         }
-        let operation = Operation::ListAddress(tried);
+        let operation = Operation::NoteRejectedUrl(tried);
         let proposed = self
             .service
             .submit(caller, Principal::Unauthenticated, operation);

@@ -13,10 +13,11 @@ use super::{Factors, sealed::SecondFactorStep};
 use crate::{Caller, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl Factors<'_> {
-    /// Whether a login with a factor of this user counts as `mfa` at this app. Unconfirmed factors
-    /// count at an app that itself requires MFA, because its admin has chosen to let users enroll
-    /// with only a password. A group's requirement does not have this effect, because it would
-    /// weaken step-up authentication at all apps.
+    /// Whether a login with a factor of this user counts as `mfa` at this app.
+    ///
+    /// Confirmed factors always count. Unconfirmed ones count only if the app itself requires MFA:
+    /// its admin has accepted enrollment with only a password. MFA that a group requires is not
+    /// enough, or unconfirmed factors would pass step-up authentication at every app.
     pub fn count_as_mfa(self, app: &SsoApp, user: &ObjectId) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
         let Some(app) = view.object(&app.id)? else {
@@ -32,8 +33,10 @@ impl Factors<'_> {
     }
 
     /// Returns the receipt for a used link. It is valid while the account's password has
-    /// `password_version`. There is none without single sign-on, or for a link that the account
-    /// made itself, for which a stolen password is enough.
+    /// `password_version`.
+    ///
+    /// Returns `None` if single sign-on is not set up, or if the user created the link: anyone with
+    /// a stolen password could create such a link.
     #[must_use]
     pub fn link_receipt(
         self,
@@ -68,11 +71,12 @@ impl Factors<'_> {
 
     /// Whether a receipt is recent, and for the current password of this user.
     pub fn is_receipt_of(self, receipt: &str, user: &ObjectId) -> Result<bool, ServiceError> {
-        let Ok(state) = self.open_step(SecondFactorStep::LinkUsed, receipt) else {
+        // `open_step` also rejects an expired receipt.
+        let Ok(opened) = self.open_step(SecondFactorStep::LinkUsed, receipt) else {
             return Ok(false);
         };
         let account = self.service.node.read()?.object(user)?;
-        let password = account.and_then(|account| account.password_version);
-        Ok(state.account == Some(*user) && password == Some(state.revision))
+        let current_password_version = account.and_then(|account| account.password_version);
+        Ok(opened.account == Some(*user) && current_password_version == Some(opened.revision))
     }
 }

@@ -191,6 +191,11 @@ impl ImportProgress {
         self.remarks.push(RejectedImportLine::new(line, name, text));
     }
 
+    /// Adds a remark about the whole file. It is shown at line 1.
+    fn remark_on_file(&mut self, text: &str) {
+        self.remark(1, "", text);
+    }
+
     /// The uploaded CSV file, while the visitor can still choose its column mapping and encoding.
     fn csv(&self) -> Option<&UploadedImportFile> {
         if self.columns.is_empty() {
@@ -308,7 +313,7 @@ fn option_lines(text: &str) -> Option<Vec<String>> {
 pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     let imports = &visit.web.imports;
     let visitor = &visit.visitor.account.id;
-    if !visit.is_form() || !visit.has(Role::UserManager) {
+    if !visit.is_form_submission() || !visit.has(Role::UserManager) {
         return Ok(Reply::Page(page(visit)));
     }
     let (Ok(action), Some(import)) = (visit.form.get(ACTION).parse(), imports.get(visitor)) else {

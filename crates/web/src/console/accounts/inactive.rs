@@ -18,7 +18,7 @@ const ROWS_MAX: usize = 500;
 /// `days` previews. A submitted form saves the setting.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Inactive users");
-    if visit.is_form() {
+    if visit.is_form_submission() {
         let Err(error) = save(visit).await else {
             return Ok(Reply::To(Url::Inactive.into()));
         };

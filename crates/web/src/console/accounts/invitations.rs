@@ -109,7 +109,7 @@ pub(crate) async fn may_invite(
 
 /// Creates the checkbox for the page *New account*, if the server can send email.
 pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
-    let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
+    let is_checked = !visit.is_form_submission() || visit.form.find(FIELD).is_some();
     let help = "A user with an email address and no password gets a link to choose a passkey or a password.";
     visit
         .web

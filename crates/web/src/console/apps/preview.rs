@@ -19,49 +19,54 @@ use crate::{
     url::Url,
 };
 
-/// Creates the form that asks for a preview.
+/// Creates the form that asks for a preview. `service` is an app, an API or an M2M application.
 pub(super) async fn section(
     visit: &Visit,
     reader: &Reader,
-    app: &DirectoryObject,
+    service: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
+    let has_user_login = is_app(service);
+    let is_api_only = is_api(service) && !has_user_login;
+    let is_m2m_only = App::parse(service).kinds() == [Kind::Machine];
     let section = PageSection::new("Preview");
     let field = |name, label| HtmlFormField::new(name, label, visit.form.get(name));
     let mut fields = Vec::new();
     // An API that is not also an app is previewed through one of the clients that call it.
-    if is_api(app) && !is_app(app) {
-        let callers = callers(reader, &app.id).await?;
+    if is_api_only {
+        let callers = callers(reader, &service.id).await?;
         if callers.is_empty() {
             return Ok(section.lead("No application calls this API yet."));
         }
         fields.push(field("client", "Application").with_input(FormInputType::Choice(callers)));
     }
     // A client that is only an M2M application gets no tokens for users.
-    if App::parse(app).kinds() != [Kind::Machine] {
-        let help = if is_app(app) {
+    if !is_m2m_only {
+        let help = if has_user_login {
             "A username."
         } else {
             "A username. Leave it empty to preview an M2M token."
         };
         fields.push(HtmlFormField {
             help: Some(help.to_owned()),
-            is_required: is_app(app),
+            is_required: has_user_login,
             suggestions: Some(SuggestionKind::Accounts),
             ..field("person", "User")
         });
     }
-    let apis = called_apis(reader, app)?;
-    if !apis.is_empty() && (is_app(app) || !is_api(app)) {
-        let apis = apis.iter();
-        let apis = apis.map(|api| (api.text(API_ADDRESS), display_name(api)));
-        let choices = [("", "not specified in the request")].into_iter();
-        fields.push(field("resource", "API").with_choices(choices.chain(apis)));
+    let apis = called_apis(reader, service)?;
+    if !apis.is_empty() && !is_api_only {
+        let no_api = ("", "not specified in the request");
+        let api_choices = apis
+            .iter()
+            .map(|api| (api.text(API_ADDRESS), display_name(api)));
+        let choices = std::iter::once(no_api).chain(api_choices);
+        fields.push(field("resource", "API").with_choices(choices));
     }
     fields.push(
         field("requested", "Requested scopes")
             .with_help("Optional. The scopes that the app would request, separated by spaces."),
     );
-    let form = PageForm::new(Url::Preview(app.id), "Preview").fields(fields);
+    let form = PageForm::new(Url::Preview(service.id), "Preview").fields(fields);
     let lead = "Shows the claims that the tokens would contain, or why the request would be denied. No token is issued.";
     Ok(section.lead(lead).form(form))
 }

@@ -68,13 +68,13 @@ pub(crate) fn reauthentication_url(visit: &Visit, route: Path) -> Option<String>
         | Path::Domain
         | Path::LeadServer
         | Path::RemoveServer => path,
-        Path::Tokens if visit.is_form() => path,
+        Path::Tokens if visit.is_form_submission() => path,
         Path::NewProvider => Path::Providers.pattern(),
         Path::NewTarget => Path::Provisioning.pattern(),
         Path::Secrets | Path::TargetSecret => path.rsplit_once('/')?.0,
         _ => return None,
     };
-    let is_recent = if visit.is_form() {
+    let is_recent = if visit.is_form_submission() {
         caller(visit).is_ok()
     } else {
         visit

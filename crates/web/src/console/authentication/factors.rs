@@ -97,7 +97,7 @@ fn reauthentication_return_path(visit: &Visit, route: FactorPage) -> Option<Stri
         FactorPage::Overview | FactorPage::ForgetDevice => return None,
         // An enrollment form was opened while the login was recent enough, and the service allows
         // extra time to submit it.
-        FactorPage::AddTotp | FactorPage::AddPasskey if visit.is_form() => return None,
+        FactorPage::AddTotp | FactorPage::AddPasskey if visit.is_form_submission() => return None,
         FactorPage::AddTotp => with_next(Url::AddTotp, next(visit)),
         FactorPage::AddPasskey => with_next(Url::AddPasskey, next(visit)),
         FactorPage::Remove | FactorPage::RenewRecoveryCodes => Url::Factors.done("confirmed"),
@@ -370,7 +370,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
             with_next(Url::Factors, next(visit)),
         )
         .section(section);
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
     // The form was sent without a passkey, so the browser could not create one.

@@ -35,7 +35,7 @@ pub(crate) async fn change(
     let Some(member) = cluster.member_named(name) else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(confirmation_page(visit, &cluster, member, change).into());
     }
     let execute = async {
@@ -128,7 +128,7 @@ fn confirmation_page(
 /// Creates the page that shows the command to invite a new server. The invitation needs the CA key,
 /// which no server has, so the web console cannot invite servers itself.
 pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
-    let is_form = visit.is_form();
+    let is_form = visit.is_form_submission();
     let text = |name| {
         if is_form {
             visit.form.get(name).trim()

@@ -19,7 +19,7 @@ const MINUTE_MS: u64 = 60 * 1_000;
 const MINUTES: [u64; 6] = [15, 30, 60, 2 * 60, 4 * 60, 8 * 60];
 
 pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return page(visit).map(Reply::Page);
     }
     let Some(joining) = parse_form(visit) else {

@@ -56,7 +56,7 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
         .roster(&visit.caller, id, parse_member(visit.query.get("after")))
         .await?;
     let page = page(visit, &roster);
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(page.into());
     }
     let members = named_members(visit).await?;

@@ -1,7 +1,7 @@
 //! The forms of the pages *Provisioning*. Those that decide where data goes need the admin's
 //! confirmation.
 
-use quorid_api::{AccountName, Read};
+use quorid_api::{AccountName, Client, Read};
 use quorid_directory::{
     EditAction, ObjectId, ObjectSelector, Revision,
     provisioning::{Control, Protocol},
@@ -37,16 +37,19 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(not_found_page(visit).into());
     };
     let (spec, page) = new_page(visit, protocol);
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
-    let confirmed =
-        secret(visit, protocol).and_then(|secret| Ok((secret, confirmation::caller(visit)?)));
-    let (secret, caller) = match confirmed {
-        Ok(confirmed) => confirmed,
+    let secret = match secret(visit, protocol) {
+        Ok(secret) => secret,
         Err(error) => return Ok(refuse(page, &error)),
     };
-    let client = visit.client_as(caller);
+    // A target receives directory data, so the admin confirms with a password or a recent login.
+    let confirmed_caller = match confirmation::caller(visit) {
+        Ok(caller) => caller,
+        Err(error) => return Ok(refuse(page, &Error::from(error))),
+    };
+    let client = visit.client_as(confirmed_caller);
     let target = match spec
         .add(&secret, visit.form.get("header").trim(), &client)
         .await
@@ -57,19 +60,24 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
     let warnings = spec.warnings(&client).await;
     let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
     // The secret is already stored and must be shown, so ignore a failure to read the app's id.
-    let app = client
-        .get_account(&AccountName::meant_by(&target.app), Read::Linearizable)
-        .await;
-    let app = app.ok().and_then(|app| app.id.parse().ok());
+    let app = app_id(&client, &target.app).await;
     let next = app.map_or(Url::Provisioning, Url::Targets);
     let page = match (protocol, app) {
         (Protocol::Webhook, _) => secret_page(next, &secret),
+        // A redirect would lose the warnings.
         (Protocol::Scim, Some(app)) if !warnings.is_empty() => {
             app_page(visit, app).await?.with_success("Saved.")
         }
         (Protocol::Scim, _) => return Ok(Reply::To(next.done("saved"))),
     };
     Ok(Reply::Page(page.with_warnings(&warnings)))
+}
+
+/// Looks up the id of an app. `None` if the request fails.
+async fn app_id(client: &Client, name_or_id: &str) -> Option<ObjectId> {
+    let name = AccountName::meant_by(name_or_id);
+    let account = client.get_account(&name, Read::Linearizable).await.ok()?;
+    account.id.parse().ok()
 }
 
 /// The token in the form, or a new secret for webhooks.
@@ -99,7 +107,7 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
     let page = Page::new("Replace the secret")
         .link("Cancel", Url::Targets(app))
         .form(form);
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
     let replace = async {
@@ -129,7 +137,7 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
                 .lead("Leave the field empty to remove the current header.")
                 .form(form),
         );
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
     let replace = async {
@@ -149,8 +157,8 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
 /// Tests a target, and shows what was found on its page.
 async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply, ServiceError> {
     let client = visit.client();
-    let name = AccountName::meant_by(&app.to_string());
-    let tested = client.examine_receiver(&name, protocol.as_str()).await;
+    let app_by_id = AccountName::meant_by(&app.to_string());
+    let tested = client.examine_receiver(&app_by_id, protocol.as_str()).await;
     let page = app_page(visit, app).await?;
     Ok(match tested {
         Ok(findings) if findings.error.is_empty() => Reply::Page(
@@ -201,7 +209,7 @@ async fn try_control(
         // A target is removed by clearing the app's attribute with its URL.
         Ok(Action::Remove) => {
             visit
-                .edit(app.clone(), protocol.address(), EditAction::Clear)
+                .edit(app.clone(), protocol.url_attribute(), EditAction::Clear)
                 .await?;
             return Ok("saved");
         }

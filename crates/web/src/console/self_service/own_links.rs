@@ -21,7 +21,7 @@ use crate::{
 pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let service = visit.service();
     let language = visit.language;
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return page(visit).await.map(Reply::Page);
     }
     // A link is a login method, so changing one needs a login as recent and strong as changing MFA.

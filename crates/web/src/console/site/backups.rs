@@ -28,7 +28,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
             its key: quorid init --from-backup",
         )
         .button("Edit settings", Url::BackupSettings);
-    if visit.is_form() {
+    if visit.is_form_submission() {
         let request = ChangeSiteRequest {
             back_up_now: true,
             ..ChangeSiteRequest::default()
@@ -131,7 +131,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         .lead("These settings apply to all servers, unless a server's configuration file overrides them. A backup \
             directory can be set only in that file.")
         .form(form);
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(page.into());
     }
     let new_key_pair = generate_key.then(BackupPublicKey::generate);
@@ -168,7 +168,7 @@ fn fields(
     generate_key: &mut bool,
     input_error: &mut Option<String>,
 ) -> Vec<HtmlFormField> {
-    let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
+    let mut bound = BoundFields::new(visit.is_form_submission().then_some(&visit.form));
     let has_access_key = !backups.access_key.is_empty();
     site::number(
         &mut bound,

@@ -38,7 +38,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let current = sso.url.as_str();
     let client = visit.client();
-    let page = if visit.is_form() {
+    let page = if visit.is_form_submission() {
         match confirmation::caller(visit) {
             Ok(caller) => submit(visit, current, &visit.client_as(caller)).await,
             Err(error) if problem::is_session_ended(&error) => return Err(error),

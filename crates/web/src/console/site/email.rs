@@ -29,7 +29,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         _ => page,
     };
     let page = page.link("Edit settings", Url::SmtpServer);
-    let page = if visit.is_form() {
+    let page = if visit.is_form_submission() {
         send(visit, page).await?
     } else {
         page
@@ -85,7 +85,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         .lead("These settings apply to all servers. They are saved only if the SMTP server accepts the login and the sender.")
         .form(form)
         .with_warnings(overridden.as_slice());
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(page.into());
     }
     let request = ChangeSiteRequest {
@@ -112,7 +112,7 @@ fn form_fields(
     has_secret: bool,
     invalid: &mut Option<String>,
 ) -> Vec<HtmlFormField> {
-    let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
+    let mut bound = BoundFields::new(visit.is_form_submission().then_some(&visit.form));
     bound
         .text("server", "Host and port", &mut email.server)
         .help("For example, mail.example.org:587. Leave it empty to turn off email.");

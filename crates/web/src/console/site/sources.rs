@@ -156,7 +156,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     };
     let name = settings.name.as_str();
     let preview = unapplied_preview(&source);
-    let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
+    let mut bound = BoundFields::new(visit.is_form_submission().then_some(&visit.form));
     if let Some(losses) = preview.map(|run| run.losses).filter(|losses| *losses > 0) {
         // The checkbox submits the number that the admin saw, so a later preview cannot raise what
         // they approve.
@@ -188,7 +188,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
         .form(form);
     page.sections
         .extend(preview.map(|run| run_section(visit, "Last preview", run)));
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(page.into());
     }
     // An unchecked box sends no field, which approves nobody.
@@ -241,7 +241,7 @@ pub(crate) async fn remove(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     let page = Page::new(format!("Remove {name}"))
         .link("Cancel", Url::Source(name))
         .section(section.form(form));
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(page.into());
     }
     let removed = async {

@@ -72,7 +72,7 @@ impl Groups {
                 let result = import.client.update_group(change).await;
                 match result.map_err(Error::from) {
                     Ok(_) => {}
-                    Err(error) if error.rejects_one_line(import.rejects_denied) => {
+                    Err(error) if error.rejects_one_line(import.skips_denied) => {
                         group.add_error(error)
                     }
                     Err(error) => return Err(error),
@@ -92,7 +92,7 @@ impl Groups {
             report.begin_groups();
         }
         if let Some(passed_over) = self.passed_over.take() {
-            report.pass_over(passed_over);
+            report.report_ignored_items(passed_over);
         }
         self.rejected.sort_by_key(|(position, _)| position.line);
         for (position, rejection) in take(&mut self.rejected) {
@@ -148,7 +148,7 @@ impl PlannedGroup {
                     }
                     break edits;
                 }
-                Err(error) if error.rejects_one_line(import.rejects_denied) => error,
+                Err(error) if error.rejects_one_line(import.skips_denied) => error,
                 Err(error) => return Err(error),
             };
             let Some(refused) = RefusedValue::from_error(&error) else {

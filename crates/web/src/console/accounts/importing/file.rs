@@ -102,7 +102,7 @@ impl UploadedImportFile {
         }
         rules
             .warnings()
-            .for_each(|warning| state.remark(1, "", &warning));
+            .for_each(|warning| state.remark_on_file(&warning));
         let mut parsed = Lines {
             schema: schema.clone(),
             others: lines.remainder.take(),

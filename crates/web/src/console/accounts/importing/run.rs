@@ -79,12 +79,15 @@ impl ImportJob {
         creates_groups: bool,
     ) -> quorid_plans::Result {
         // The preview has kept only the file, so it is parsed again.
-        let read = upload.read_in_pool(web).await;
-        let (parsed, _columns) =
-            read.map_err(|error| Error::new(ErrorKind::Fault, error.to_string()))?;
-        let (mut state, lines) = parsed.map_err(Error::input)?;
-        state.enter(ImportPhase::Running);
-        *self.state.lock() = state;
+        let (parsed, _csv_columns) = upload
+            .read_in_pool(web)
+            .await
+            .map_err(|error| Error::new(ErrorKind::Fault, error.to_string()))?;
+        // Parsing returns a new progress, which already has its remarks and the lines that it has
+        // rejected. That replaces the empty one which the page has shown since `begin`.
+        let (mut progress, lines) = parsed.map_err(Error::input)?;
+        progress.enter(ImportPhase::Running);
+        *self.state.lock() = progress;
         import(lines, client, creates_groups, &self.state).await
     }
 }
@@ -102,7 +105,7 @@ pub(super) async fn import(
         in_flight: IN_FLIGHT,
         update: false,
         creates_groups,
-        rejects_denied: true,
+        skips_denied: true,
     };
     let mut report = Recorder::new(Tally(state), &import);
     let accounts = stream::iter(lines.accounts.into_iter().map(Ok).collect::<Vec<_>>());
@@ -118,14 +121,17 @@ impl Report for Tally<'_> {
     fn done(&mut self, position: FilePosition, object: ImportResult) -> quorid_plans::Result {
         let mut state = self.0.lock();
         state.has_changes |= object.effect != Effect::Unchanged;
-        // The name of a group has the prefix `GROUP`; any other result is an account.
-        match (object.name.strip_prefix(GROUP), object.effect) {
-            (Some(group), Effect::Created) => {
-                state.new_groups.push((group.to_owned(), object.members))
+        if let Some(group) = object.name.strip_prefix(GROUP) {
+            if object.effect == Effect::Created {
+                state.new_groups.push((group.to_owned(), object.members));
             }
-            (Some(_), Effect::Updated | Effect::Unchanged) => {}
-            (None, Effect::Updated | Effect::Unchanged) => state.unchanged += 1,
-            (None, Effect::Created) => {
+            return Ok(());
+        }
+        // Any other result is for an account.
+        match object.effect {
+            // The console imports with `update: false`, so its page has no count of updates.
+            Effect::Updated | Effect::Unchanged => state.unchanged += 1,
+            Effect::Created => {
                 state.created += 1;
                 let name = Username::parse(&object.name);
                 state.to_invite.extend(name.map(ObjectSelector::Username));
@@ -158,10 +164,10 @@ impl Report for Tally<'_> {
         self.0.lock().remark(position.line, name, text);
     }
 
-    fn pass_over(&mut self, counts: IgnoredLdifItemCounts) {
+    fn report_ignored_items(&mut self, counts: IgnoredLdifItemCounts) {
         let mut state = self.0.lock();
         for note in counts.notes() {
-            state.remark(1, "", &note);
+            state.remark_on_file(&note);
         }
     }
 }

@@ -40,7 +40,7 @@ async fn answer(
     has_secret: bool,
 ) -> Result<Reply, ServiceError> {
     let is_new = settings.name.is_empty();
-    let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
+    let mut bound = BoundFields::new(visit.is_form_submission().then_some(&visit.form));
     if is_new {
         bound
             .text("name", "Name", &mut settings.name)
@@ -72,7 +72,7 @@ async fn answer(
         dry_run: settings.ldap.is_some().then_some("Test connection"),
         ..PageForm::new(to, "Save")
     });
-    if !visit.is_form() {
+    if !visit.is_form_submission() {
         return Ok(page.into());
     }
     if is_new && find(visit, &settings.name).await?.is_some() {
