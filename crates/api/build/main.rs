@@ -49,6 +49,7 @@ const EXCEPTIONS: [(&str, &str); 7] = [
     ),
 ];
 
+#[expect(clippy::print_stdout, reason = "Cargo reads instructions from it")]
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     let files = protox::compile(
