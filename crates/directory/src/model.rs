@@ -6,7 +6,7 @@
 //! **Invariant:** an attribute is defined by one row: in `schema/builtin.rs`, or in the replicated
 //! table of custom attributes. Other code names an attribute only if it gives it a meaning, such as
 //! `disabled` or `redirect_uri`. A test sets, exports and imports each row
-//! (`crates/cli/tests/commands/attributes.rs`).
+//! (`crates/quorid/tests/commands/attributes.rs`).
 //!
 //! **Invariant:** a built-in attribute with a number above 25 *yields its name*: if a custom
 //! attribute has the same name, the built-in one is renamed. So code finds it by number, with
