@@ -55,6 +55,24 @@ impl ScimFilterConverter<'_> {
             let name = &path.attribute;
             ScimError::invalid_filter(format!("{}s have no {name:?}", self.resource_type.name()))
         })?;
+        // These ask for a list with another entry, which is not the negation of `eq`.
+        let is_membership = matches!(
+            target,
+            SelectedAttribute::Members | SelectedAttribute::Groups
+        );
+        let selects_entry = path.is_sub("primary") || (is_membership && path.condition.is_some());
+        if selects_entry && matches!(comparison, Some((CompareOp::NotEqual, _))) {
+            return Err(self.unsupported(path));
+        }
+        // The directory cannot tell these entries apart, so it cannot exclude some of them.
+        let unknown_sub = if is_membership { "type" } else { "primary" };
+        if path
+            .condition
+            .as_deref()
+            .is_some_and(|brackets| negates(brackets, unknown_sub))
+        {
+            return Err(self.unsupported(path));
+        }
         // Reduce `ne` and `null` to other comparisons. `title eq null` matches users without a
         // title, `title ne null` those with one, and any other `ne` negates `eq`.
         let comparison = match comparison {
@@ -175,7 +193,8 @@ impl ScimFilterConverter<'_> {
             // `emails`: it follows from the entry's position, which filters do not consider. So the
             // condition matches every user with a value.
             Some((CompareOp::Equal, kind)) if is_typed && path.is_sub("type") => {
-                let is_stored_type = ["work", "other"].contains(&text(kind).as_str());
+                let is_stored_type =
+                    ["work", "other"].contains(&text(kind).to_lowercase().as_str());
                 if is_stored_type {
                     present(row)
                 } else {
@@ -362,6 +381,30 @@ fn convert(
         Condition::Present(path) => term(path, None)?,
         Condition::Compared { path, op, value } => term(path, Some((*op, value)))?,
     })
+}
+
+/// Whether a `not` in the condition applies to a test of this attribute.
+fn negates(condition: &Condition, attribute: &str) -> bool {
+    match condition {
+        Condition::And(parts) | Condition::Or(parts) => {
+            parts.iter().any(|part| negates(part, attribute))
+        }
+        Condition::Not(negated) => mentions(negated, attribute),
+        Condition::Present(_) | Condition::Compared { .. } => false,
+    }
+}
+
+/// Whether any part of the condition tests this attribute.
+fn mentions(condition: &Condition, attribute: &str) -> bool {
+    match condition {
+        Condition::And(parts) | Condition::Or(parts) => {
+            parts.iter().any(|part| mentions(part, attribute))
+        }
+        Condition::Not(negated) => mentions(negated, attribute),
+        Condition::Present(path) | Condition::Compared { path, .. } => {
+            path.attribute.eq_ignore_ascii_case(attribute)
+        }
+    }
 }
 
 /// Whether the SCIM path of a directory attribute ends with this sub-attribute, as in

@@ -280,7 +280,7 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
         ("/Users", "emails.value co \"EXAMPLE\"".to_owned(), "ana"),
         (
             "/Users",
-            "emails[value ew \"org\" and type eq \"work\"]".to_owned(),
+            "emails[value ew \"org\" and type eq \"Work\"]".to_owned(),
             "ana",
         ),
         ("/Users", "emails[type eq \"home\"].value pr".to_owned(), ""),
@@ -355,6 +355,13 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
         ("userName eq ana", "invalidFilter"),
         ("emails[primary eq false]", "invalidFilter"),
         ("emails[primary ne true]", "invalidFilter"),
+        ("emails.primary ne true", "invalidFilter"),
+        ("emails[not (primary eq true)]", "invalidFilter"),
+        ("groups[value eq \"a\"].value ne \"b\"", "invalidFilter"),
+        (
+            "groups[not (type eq \"direct\")].value eq \"a\"",
+            "invalidFilter",
+        ),
         ("colour eq \"red\"", "invalidFilter"),
         ("password eq \"open millet\"", "invalidFilter"),
     ] {
