@@ -138,7 +138,7 @@ impl FeatureLevel {
     /// Protections that apply by default, such as MFA for users with a role, and the revocation of
     /// credentials according to the table in `remedies.rs`.
     pub const SAFE_DEFAULTS: Self = Self(16);
-    /// The commit of a staged change stores the origins of subgroups that are already members.
+    /// A staged change adds the manual origin to accounts and subgroups that are already members.
     pub(crate) const COMMIT_KEEPS_ORIGINS: Self = Self(16);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(16);

@@ -250,6 +250,9 @@ pub(crate) fn change_members<V: StateView>(
         // The origins that remain decide whether the membership exists afterwards.
         let mut origins = Origins::read(view, membership, was_member)?;
         let rule_applies = rule.is_some() && membership.kind == ObjectKind::User;
+        if current.awaits_manual_origin(&membership)? {
+            origins.request_addition(&Origin::Manual, rule_applies);
+        }
         if is_addition {
             origins.request_addition(writer, rule_applies);
         } else {

@@ -22,6 +22,7 @@ use crate::{
             GroupMemberChanges, GroupMembership, MemberValidator, check_is_group,
             requested_memberships,
         },
+        origins::{Origin, Origins},
         ruled_groups::check_rule,
         timed_members::EndChange,
     },
@@ -32,6 +33,7 @@ use crate::{
         filter::MemberRule,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
+        schema::MEMBER_RULE,
     },
     permissions::Action,
 };
@@ -174,10 +176,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 });
             }
             if current.contains(&membership)? == added {
-                // The membership is already as requested. If an earlier step has staged the
-                // opposite, this step overrides it.
-                let staged = view.staged_member(change, kind, &member)?;
-                if let Some(member) = staged {
+                // The membership is already as requested. Stage it only if it lacks the manual
+                // origin. Either way, this step overrides an earlier one that staged the opposite.
+                if added && add_manual_origin(view, membership)?.is_some() {
+                    let member = membership.change(added);
+                    events.push(StateChangeEvent::StagedMemberStored { change, member });
+                } else if let Some(member) = view.staged_member(change, kind, &member)? {
                     events.push(StateChangeEvent::StagedMemberRemoved { change, member });
                 }
                 continue;
@@ -357,8 +361,12 @@ fn remove_staged_member<V: StateView>(
     if change.phase != StagedChangePhase::Committed {
         return Ok(false);
     }
-    // Another command may have added or removed the member between its staging and the commit.
+    // A source may have added the member already, or another command may have added or removed it
+    // between its staging and the commit.
     if view.is_member(&membership)? == member.added {
+        if member.added {
+            events.extend(add_manual_origin(view, membership)?);
+        }
         return Ok(false);
     }
     if member.added {
@@ -369,6 +377,24 @@ fn remove_staged_member<V: StateView>(
         events.extend(end.map(|_| membership.clear_end()));
     }
     Ok(true)
+}
+
+/// The event that gives an existing membership the manual origin, as an ordinary request to add the
+/// member does. `None` if its origins stay as they are.
+fn add_manual_origin<V: StateView>(
+    view: &V,
+    membership: GroupMembership,
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    if view.level()? < FeatureLevel::COMMIT_KEEPS_ORIGINS {
+        return Ok(None);
+    }
+    let group = view.object(&membership.group)?;
+    let has_rule = group.is_some_and(|group| group.has(MEMBER_RULE));
+    let rule_applies = has_rule && membership.kind == ObjectKind::User;
+    let is_member = true;
+    let mut origins = Origins::read(view, membership, is_member)?;
+    origins.request_addition(&Origin::Manual, rule_applies);
+    Ok(origins.into_event())
 }
 
 /// Adds the events that must precede the deletion of an object: an account is removed from all
@@ -432,6 +458,16 @@ impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
             Some((_, member)) => Ok(member.added),
             None => self.view.is_member(membership),
         }
+    }
+
+    /// Whether settling will give this membership the manual origin.
+    pub(crate) fn awaits_manual_origin(
+        &self,
+        membership: &GroupMembership,
+    ) -> Result<bool, V::Error> {
+        let entry = self.committed_entry(membership)?;
+        let is_added = entry.is_some_and(|(_, member)| member.added);
+        Ok(is_added && self.view.level()? >= FeatureLevel::COMMIT_KEEPS_ORIGINS)
     }
 
     /// Adds the events that settle one member, if it is staged. They must precede another change of

@@ -190,6 +190,38 @@ fn a_commit_adds_an_origin_to_a_subgroup_from_level_16() {
 }
 
 #[test]
+fn a_source_cannot_remove_an_account_that_a_staged_change_has_added_too() {
+    const ACCOUNTS: [u8; 5] = [1, 2, 3, 4, 5];
+    let sync = |members| {
+        Operation::ChangeSourceMembers(SourceMembers {
+            group: by_group_name("staff"),
+            expected_version: None,
+            source: "import:hr".to_owned(),
+            members,
+        })
+    };
+    for (level, expected) in [(15, &[][..]), (16, &ACCOUNTS[..4])] {
+        let mut log = log_at(FeatureLevel(level));
+        log.retention.settled_members_max = 2;
+        for account in ACCOUNTS {
+            log.run(create(account, &format!("user{account}")))
+                .expect("created");
+        }
+        log.run(create_group(STAFF, "staff")).expect("created");
+        log.step(sync(edits(ACCOUNTS, []))).expect("synced");
+        log.step(stage(1, STAFF, 0, edits([1, 2, 3, 4], [])))
+            .expect("staged");
+        // The commit settles two of the four.
+        log.step(Operation::CommitStaged(commit(1, STAFF, 1)))
+            .expect("committed");
+
+        log.step(sync(edits([], ACCOUNTS))).expect("synced");
+
+        assert_eq!(log.accounts_in(STAFF), expected, "level {level}");
+    }
+}
+
+#[test]
 fn readers_see_nothing_before_the_commit_and_everything_after_it() {
     let mut log = filled();
     let (version, revision) = (log.version_of(STAFF), log.revision);
