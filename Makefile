@@ -201,6 +201,8 @@ fix: ## Format the code, and apply the fixes that clippy offers
 bench: release ## Measure three servers on this machine, or this build and another one: AGAINST=PROGRAM
 	$(if $(AGAINST),tools/benchmarks/versions.sh $(AGAINST) $(QUORID),$(QUORID) demo --bench) $(BENCH)
 
+# The figures are those of the packages, which are linked with fat LTO.
+figures: export CARGO_PROFILE_RELEASE_LTO = fat
 figures: release ## Measure the table of docs/benchmarks.md, and redraw the figures (needs root and an idle machine)
 	$(CARGO) build --locked --release -p quorid-lab --example peers
 	python3 tools/figures/measure.py $(QUORID)

@@ -79,6 +79,8 @@ if [[ $profile == release ]]; then
         flags+=${flags:+$'\x1f'}--remap-path-prefix=$path
     done
     export CARGO_ENCODED_RUSTFLAGS=$flags
+    # A package is built once and runs everywhere, so it gets the slow link step that makes the server faster.
+    export CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-fat}
 fi
 "${CARGO:-cargo}" rustc --locked --profile "$profile" --target-dir "$target" \
     --manifest-path "$top/Cargo.toml" --package quorid --bin quorid \
