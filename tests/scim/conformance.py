@@ -30,8 +30,10 @@ MADE_UP_S = 40
 EXPLAINED = {
     "scim2-tester: check_remove_attribute[User][displayName]": "everybody has a name to be shown: another one is made up",
     "scim2-tester: check_remove_attribute[User][active]": "who is not disabled is active",
-    **{f"scim2-tester: check_add_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:{name}]":
-        "a value that is added to a list leaves the others there (RFC 7644, 3.5.2.1)" for name in ("opens_app", "owned_by")},
+    **{f"scim2-tester: check_add_attribute[{kind}][urn:ietf:params:scim:schemas:extension:quorid:2.0:{kind}:{name}]":
+        "a value that is added to a list leaves the others there (RFC 7644, 3.5.2.1)"
+        for kind, names in (("User", ["login_alias"]), ("Group", ["opens_app", "owned_by"]))
+        for name in (*names, "source_attributes", "source_revocations")},
     **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:follows_claim]":
         "its group has a role, and so must not follow a claim" for verb in ("add", "replace")},
     **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:member_rule]":
