@@ -184,9 +184,12 @@ def attempt(there, first, second, archive):
     left = there.run("cd /mnt; find . -name '*quorid*' ! -type c").split()
     kept = ["/var/backups/quorid", "/var/lib/quorid", "/var/log/quorid"]
     backups = [path for path in left if path.startswith("./var/backups/quorid/") and path.endswith(".backup")]
-    holds(f"nothing else stays: {' '.join(left)}", set(left) - set(backups) == {f".{path}" for path in kept})
+    log_archive = [path for path in left if path.startswith("./var/backups/quorid/log/")]
+    others = set(left) - {*backups, *log_archive}
+    holds(f"nothing else stays: {' '.join(others)}", others == {f".{path}" for path in kept})
     holds("the purge listed each directory that it kept", all(f"quorid: {path} is kept" in said for path in kept))
     holds("the backups are kept", bool(backups))
+    holds("the log archive is kept", bool(log_archive))
     holds("the data is whole", there.ends_well("test -e /var/lib/quorid/identity.json"))
 
 
