@@ -25,20 +25,24 @@ use uuid::Uuid;
 use crate::{
     AccountName, ClientConfig, Credentials, DeleteAccount, Endpoint, Error, InvalidServer,
     NewAccount, Password, PasswordChange, Read, Reason, Rejected, TcpConnector, UpdateAccount,
-    connection::ServerDialer,
-    leader::LeaderFinder,
+    apps::reports::Draft,
     proto::{
         Account, AccountKinds, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest,
         GetAccountRequest, GetClusterRequest, ListAccountsRequest, ListAccountsResponse,
         UpdateAccountRequest, ValidateRequest, ValidateResponse,
         validate_request::Request as Change,
     },
-    report::Draft,
-    request_id::{WithLateId, new_request_id},
-    retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries, RetryingRpcSender},
-    rpc::{AnyRequest, RpcRequest, SHORT_PAGE, WriteRequest},
-    session::RevisionsSeenByClient,
-    watch::watch_elections,
+    transport::{
+        connection::ServerDialer,
+        leader::LeaderFinder,
+        request_id::{WithLateId, new_request_id},
+        retries::{
+            CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries, RetryingRpcSender,
+        },
+        rpc::{AnyRequest, RpcRequest, SHORT_PAGE, WriteRequest},
+        session::RevisionsSeenByClient,
+        watch::watch_elections,
+    },
 };
 
 /// A client of one cluster. Clones are cheap. They share connections, the known servers and leader,

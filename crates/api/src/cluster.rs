@@ -4,6 +4,9 @@
 //! its routing and time limits, and its `trail` records its failed tries. The last argument of
 //! `plan` and `long_call_plan` says whether the call is a write.
 
+pub(crate) mod fault_tolerance;
+pub(crate) mod invitations;
+
 use std::{future, sync::Arc};
 
 use futures_util::{
@@ -23,9 +26,11 @@ use crate::{
         SendTestMailRequest, SendTestMailResponse, Server, ServerStatus, Setting, SettingChange,
         TransferLeadershipRequest,
     },
-    retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
-    rpc::RpcRequest,
-    server::ServerConnectionPool,
+    transport::{
+        retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
+        rpc::RpcRequest,
+        server::ServerConnectionPool,
+    },
 };
 
 impl Client {

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use crate::{Unavailable, account::Credentials, connect::Connector, tls::ClientTls};
+use crate::{Unavailable, accounts::Credentials, tls::ClientTls, transport::connect::Connector};
 
 /// Callback for calls that take long. Its argument is the cause, as far as the client knows it.
 pub type OnDelay = Arc<dyn Fn(&Unavailable) + Send + Sync>;

@@ -17,11 +17,13 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 
 use crate::{
     Endpoint, Error, FailedTry, Reason, Rejected,
-    error_details::without_malformed_details,
-    failure::{CallTryFailure, leader_in},
-    leader::LeaderFinder,
     proto::{ClusterView, GetClusterRequest, Server, cluster_client::ClusterClient},
-    session::{RevisionsSeenByClient, revision_in},
+    transport::{
+        error_details::without_malformed_details,
+        failure::{CallTryFailure, leader_in},
+        leader::LeaderFinder,
+        session::{RevisionsSeenByClient, revision_in},
+    },
 };
 
 const SEEDS: [&str; 2] = ["s1:7400", "s2:7400"];

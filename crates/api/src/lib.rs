@@ -41,76 +41,48 @@
 //! # }
 //! ```
 
-mod account;
-mod account_invitation;
-mod attempt_limits;
-mod backoff;
-mod backup;
-mod changes;
+mod accounts;
+mod apps;
+mod authentication;
 mod client;
 mod cluster;
 mod config;
-mod connect;
-mod connection;
-mod deleted;
-#[doc(hidden)]
-pub mod encoded;
-mod endpoint;
 mod error;
-mod error_details;
-mod factor;
-mod failure;
-mod fault_tolerance;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
-mod group;
-mod import;
-mod inactivity;
-mod invitation;
+mod groups;
+mod history;
 #[cfg(feature = "json")]
 mod json;
-mod leader;
-mod login;
-mod membership_request;
-mod password_link;
+mod model;
 pub mod pem;
-mod ping_timer;
-mod provider;
+mod providers;
 mod provisioning;
 mod reason;
-mod report;
-mod request_id;
-mod request_stream;
-mod retries;
-mod rpc;
-mod schema;
-mod server;
-mod session;
 mod site;
-mod source;
-mod sso;
+mod sources;
 pub mod tls;
-mod token;
-mod watch;
+mod transport;
 
-pub use account::{
+pub use accounts::{
     AccountName, Credentials, DeleteAccount, NewAccount, Password, PasswordChange, Read,
-    UpdateAccount,
+    UpdateAccount, invitations::INVITATIONS_MAX,
 };
-pub use account_invitation::INVITATIONS_MAX;
-pub use backup::Backup;
-pub use changes::{ChangesBatch, HistoryOf, Since};
+pub use apps::reports::Draft;
+pub use authentication::{
+    password_links::NewPasswordLink,
+    tokens::{NewToken, TokenName},
+};
 pub use client::Client;
+pub use cluster::invitations::InvalidToken;
 pub use config::{ClientConfig, OnDelay};
-pub use connect::{BoxedIo, Connector, Io, TcpConnector, connect_tcp, race_addresses};
-pub use endpoint::Endpoint;
 pub use error::{Error, FailedTry, InvalidServer, Obstacle, Rejected, Unavailable};
-pub use group::{
+pub use groups::{
     AddTimedMembers, ChangeMembers, DeleteGroup, GroupName, MemberChanges, MemberName, NewGroup,
     UpdateGroup,
 };
-pub use invitation::InvalidToken;
-pub use password_link::NewPasswordLink;
+pub use history::changes::{ChangesBatch, HistoryOf, Since};
+pub use model::NewAttribute;
 pub use proto::{
     Account, AccountInvitation, AccountKinds, AddServerRequest, Attribute, AttributeChange,
     AttributeDefinition, AttributeEdit, Change, ChangeSsoRequest, ClusterView, CountLoginsResponse,
@@ -122,12 +94,16 @@ pub use proto::{
     SettingChange, SsoConfiguration, Token,
 };
 pub use reason::Reason;
-pub use report::Draft;
-pub use rpc::SHORT_PAGE;
-pub use schema::NewAttribute;
+pub use site::backup::Backup;
 pub use tls::{ClientTls, ClientTlsFiles, TlsError};
-pub use token::{NewToken, TokenName};
 pub use tonic::Code;
+#[doc(hidden)]
+pub use transport::encoded;
+pub use transport::{
+    connect::{BoxedIo, Connector, Io, TcpConnector, connect_tcp, race_addresses},
+    endpoint::Endpoint,
+    rpc::SHORT_PAGE,
+};
 
 /// Messages and services generated from the protobuf files in `proto/quorid/v1`.
 #[allow(

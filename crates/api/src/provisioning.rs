@@ -16,7 +16,7 @@ use crate::{
         PreviewDeliveriesRequest, Receipt, Receiver, TestReceiverRequest, TestReceiverResponse,
         TickOffRequest, control_receiver_request::Control,
     },
-    retries::{CallTargetServers, FailedCallTries},
+    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {

@@ -1,6 +1,8 @@
 //! Calls about settings of all servers: email, scheduled backups and certificates; and their
 //! checks.
 
+pub(crate) mod backup;
+
 use std::time::Duration;
 
 use crate::{
@@ -9,7 +11,7 @@ use crate::{
         CertificateStatus, ChangeCertificatesRequest, ChangeSiteRequest, Check,
         GetCertificatesRequest, GetSiteRequest, RunChecksRequest, SiteSettings,
     },
-    retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
+    transport::retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
 };
 
 /// Time for which the checks look for a leader that the first server did not know.

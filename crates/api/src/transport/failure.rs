@@ -11,7 +11,7 @@ use tonic_types::StatusExt;
 
 use crate::{
     Endpoint, Obstacle, Reason, Rejected, TlsError,
-    connection::{RequestSendError, ServerConnectError},
+    transport::connection::{RequestSendError, ServerConnectError},
 };
 
 /// Domain of the gRPC `ErrorInfo` details that Quorid servers send. Other domains are ignored.

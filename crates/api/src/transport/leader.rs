@@ -14,7 +14,11 @@ use std::{
 
 use tokio::sync::{Notify, watch};
 
-use crate::{Endpoint, connection::ServerDialer, proto::ClusterView, server::ServerConnectionPool};
+use crate::{
+    Endpoint,
+    proto::ClusterView,
+    transport::{connection::ServerDialer, server::ServerConnectionPool},
+};
 
 /// Leader and term of the cluster, as far as the client knows them.
 #[derive(Clone, Debug, Default)]

@@ -6,7 +6,7 @@ use crate::{
     AccountName, Client, Error, Read,
     client::request_id,
     proto::{ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse},
-    retries::CallTargetServers,
+    transport::retries::CallTargetServers,
 };
 
 impl Client {

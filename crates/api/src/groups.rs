@@ -1,5 +1,7 @@
 //! API calls about groups, and their parameters.
 
+pub(crate) mod requests;
+
 use std::fmt;
 
 use futures_util::Stream;

@@ -12,15 +12,18 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming, client::Grpc};
 
 use crate::{
-    connection::Http2Connection,
-    encoded::{BytesCodec, decode, encode},
-    failure::CallTryFailure,
+    proto,
     proto::{
-        self, cluster_client::ClusterClient, exchange_request::Request as StreamRequest,
+        cluster_client::ClusterClient, exchange_request::Request as StreamRequest,
         exchange_response::Answer as StreamResponse, validate_request::Request as Change,
         validate_response::Result as Validated,
     },
-    session::revision_in,
+    transport::{
+        connection::Http2Connection,
+        encoded::{BytesCodec, decode, encode},
+        failure::CallTryFailure,
+        session::revision_in,
+    },
 };
 
 /// Maximum size of a request on the request stream, in bytes. A server ends the stream if a message

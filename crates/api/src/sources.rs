@@ -11,7 +11,7 @@ use crate::{
         ListSourcesRequest, RecordFileSyncRequest, RemoveSourceRequest, SetSourceRequest, Source,
         SourceList, SourceRun, SyncSourceRequest,
     },
-    retries::{CallTargetServers, FailedCallTries},
+    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 /// Interval at which [`Client::wait_for_sync`] asks for the result.

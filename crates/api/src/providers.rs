@@ -8,7 +8,7 @@ use crate::{
         ListProviderLinksRequest, ListProvidersRequest, Provider, ProviderLink, ProviderSettings,
         RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest,
     },
-    retries::{CallTargetServers, FailedCallTries},
+    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {

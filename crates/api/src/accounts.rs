@@ -1,5 +1,8 @@
 //! Parameters of the API calls about accounts.
 
+pub(crate) mod inactivity;
+pub(crate) mod invitations;
+
 use std::fmt;
 
 use uuid::Uuid;

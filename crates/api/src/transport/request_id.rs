@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::{
+use crate::transport::{
     connection::Http2Connection,
     rpc::{AnyRequest, PendingReply, WriteRequest},
     session::RevisionsSeenByClient,

@@ -5,7 +5,7 @@ use crate::{
     proto::{
         ChangeSsoRequest, ClaimsPreview, GetSsoRequest, PreviewClaimsRequest, SsoConfiguration,
     },
-    retries::{CallTargetServers, FailedCallTries},
+    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::{
     Endpoint,
-    connection::{Http2Connection, ServerConnectError, ServerDialer},
+    transport::connection::{Http2Connection, ServerConnectError, ServerDialer},
 };
 
 /// Time after a server's failure during which the client prefers other servers.

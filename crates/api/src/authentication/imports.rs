@@ -9,7 +9,7 @@ use crate::{
         ImportClientSecretRequest, ImportCredentialsRequest, ImportedCredentials,
         import_credentials_request::Person,
     },
-    retries::{CallTargetServers, FailedCallTries},
+    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {

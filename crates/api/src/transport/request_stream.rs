@@ -20,12 +20,11 @@ use tokio::{
 use tonic::{Code, Status, Streaming};
 
 use crate::{
-    connection::Http2Connection,
-    failure::CallTryFailure,
     proto::{
         ExchangeRequest, ExchangeResponse, exchange_request::Request as StreamRequest,
         exchange_response::Answer as StreamResponse, requests_client::RequestsClient,
     },
+    transport::{connection::Http2Connection, failure::CallTryFailure},
 };
 
 /// Maximum number of unanswered requests on a request stream; more requests wait in the client.

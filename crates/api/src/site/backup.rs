@@ -7,10 +7,12 @@ use tonic::Streaming;
 
 use crate::{
     Client, Endpoint, Error, FailedTry, Read, Reason, Unavailable,
-    failure::CallTryFailure,
     proto::{BackupPart, BackupRequest, BackupSecret},
-    retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
-    server::ServerConnectionPool,
+    transport::{
+        failure::CallTryFailure,
+        retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
+        server::ServerConnectionPool,
+    },
 };
 
 /// A backup that is being received from a server.

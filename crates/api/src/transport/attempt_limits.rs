@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::{
     Endpoint,
-    failure::{CallTryFailure, Interruption},
+    transport::failure::{CallTryFailure, Interruption},
 };
 
 /// The limits of one call at each server.

@@ -32,11 +32,12 @@ use tokio_util::io::InspectReader;
 use tonic::body::Body;
 
 use crate::{
-    BoxedIo, ClientTls, Connector, Endpoint, IF_NOT_LEADER_HEADER, TlsError,
-    error_details::{TrailerSanitizingResponseBody, without_malformed_details},
-    ping_timer::{PingSuspension, PingTimer},
-    request_stream::ClientRequestStream,
-    tls,
+    BoxedIo, ClientTls, Connector, Endpoint, IF_NOT_LEADER_HEADER, TlsError, tls,
+    transport::{
+        error_details::{TrailerSanitizingResponseBody, without_malformed_details},
+        ping_timer::{PingSuspension, PingTimer},
+        request_stream::ClientRequestStream,
+    },
 };
 
 /// Flow-control window of one HTTP/2 stream in bytes. It holds more than a page of accounts.

@@ -9,16 +9,15 @@ use uuid::Uuid;
 
 use crate::{
     AccountName, Client, Error, GroupName, Read,
-    attempt_limits::AttemptLimits,
-    backoff::RetryBackoff,
-    failure::CallTryFailure,
     proto::{
         Change, GetChangeRequest, ListChangesRequest, ListChangesResponse, ListHistoryRequest,
         ListHistoryResponse, RevertChangeRequest, WatchChangesRequest, WatchChangesResponse,
         changes_client::ChangesClient,
     },
-    retries::FailedCallTries,
-    server::ServerConnectionPool,
+    transport::{
+        attempt_limits::AttemptLimits, backoff::RetryBackoff, failure::CallTryFailure,
+        retries::FailedCallTries, server::ServerConnectionPool,
+    },
 };
 
 /// Names an account or a group in a call that reads its history, restores it or purges it.

@@ -7,11 +7,11 @@ use tokio::time;
 use tonic::{Request, Status, Streaming, metadata::MetadataValue};
 
 use crate::{
-    backoff::RetryBackoff,
-    connection::ServerConnectError,
-    leader::LeaderFinder,
     proto::{ClusterView, WatchClusterRequest, cluster_client::ClusterClient},
-    server::ServerConnectionPool,
+    transport::{
+        backoff::RetryBackoff, connection::ServerConnectError, leader::LeaderFinder,
+        server::ServerConnectionPool,
+    },
 };
 
 /// Time after which the client stops watching for elections at the leader and changes to a

@@ -13,8 +13,10 @@ use crate::{
         ListAccessRequest, ListAccessResponse, PreviewAccessRequest, ValidateRequest,
         validate_request::Request as Change,
     },
-    retries::{CallTargetServers, FailedCallTries},
-    rpc::RpcRequest,
+    transport::{
+        retries::{CallTargetServers, FailedCallTries},
+        rpc::RpcRequest,
+    },
 };
 
 /// Changes that a client has [collected](Client::drafting) instead of making them. Clones share

@@ -22,15 +22,17 @@ use tokio::{
 
 use crate::{
     Error, FailedTry, Obstacle, Reason, Rejected, TlsError, Unavailable,
-    attempt_limits::{Attempt, AttemptLimits},
-    backoff::RetryBackoff,
     config::OnDelay,
-    failure::{CallTryFailure, InconclusiveCallFailure, leader_in},
-    leader::{LastKnownLeaderAndTerm, LeaderFinder},
     proto::GetClusterRequest,
-    rpc::{AnyAnswer, AnyRequest},
-    server::ServerConnectionPool,
-    session::RevisionsSeenByClient,
+    transport::{
+        attempt_limits::{Attempt, AttemptLimits},
+        backoff::RetryBackoff,
+        failure::{CallTryFailure, InconclusiveCallFailure, leader_in},
+        leader::{LastKnownLeaderAndTerm, LeaderFinder},
+        rpc::{AnyAnswer, AnyRequest},
+        server::ServerConnectionPool,
+        session::RevisionsSeenByClient,
+    },
 };
 
 /// Time without a response after which the client suspects that the leader has failed. Most calls

@@ -1,0 +1,4 @@
+//! Calls about single sign-on and access to apps.
+
+pub(crate) mod reports;
+pub(crate) mod sso;

@@ -1,0 +1,4 @@
+//! Calls about the change history and deleted objects.
+
+pub(crate) mod changes;
+pub(crate) mod deleted;
