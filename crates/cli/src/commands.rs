@@ -253,7 +253,7 @@ impl CliCommand {
                 client(outer, *command, import::keycloak::run)
             }
             Self::Apply(command) if command.args.schema => local(&outer, None, |out| {
-                out.line(quorid_plans::document::SCHEMA.trim_end())
+                out.line(quorid_admin::document::SCHEMA.trim_end())
             }),
             Self::Apply(command) => client(outer, command, apply::run),
             Self::Export(command) => client(outer, command, export::run),

@@ -11,12 +11,13 @@ use axum::{
     routing::{MethodRouter, get},
 };
 use http::{StatusCode, Uri, header};
+use quorid_admin::status;
 use quorid_frontend::Frontend;
-use quorid_grpc::{errors, is_grpc};
 use quorid_net::{
     ports::{Remote, ShutdownPhase, hold_until_sent},
     tls::Holder,
 };
+use quorid_rpc::is_grpc;
 use quorid_runtime::source::IpNetwork;
 use quorid_service::{DirectoryService, ServiceError};
 use quorid_web::Web;
@@ -38,7 +39,7 @@ const PATHS: &str =
 
 /// Creates the routes of the client port. The path of a request decides which interface answers.
 pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
-    quorid_grpc::router(frontend)
+    quorid_rpc::router(frontend)
         .fallback(not_found)
         .merge(probe_router(probes(), web))
         .merge(quorid_scim::router(frontend))
@@ -140,12 +141,12 @@ impl LateRouter {
 
 fn starting(request: &Request, is_empty: bool) -> Response {
     if is_grpc(request.headers()) {
-        return errors::starting().into_http();
+        return status::starting().into_http();
     }
     match request.uri().path() {
         "/healthz" => "alive\n".into_response(),
         JOINABLE_PATH if is_empty => "this server has no data yet\n".into_response(),
-        _ => (StatusCode::SERVICE_UNAVAILABLE, errors::STARTING).into_response(),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, status::STARTING).into_response(),
     }
 }
 

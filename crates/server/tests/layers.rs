@@ -26,7 +26,7 @@ fn dependencies(manifest: &Path) -> Vec<String> {
 /// Crates without I/O, clock or randomness.
 const PURE: [&str; 5] = ["directory", "oidc", "saml", "factors", "languages"];
 /// The client interfaces, and the crate that they share.
-const INTERFACES: [&str; 5] = ["frontend", "grpc", "ldap", "scim", "web"];
+const INTERFACES: [&str; 6] = ["frontend", "admin", "rpc", "ldap", "scim", "web"];
 
 /// Returns the names of the crates with this dependency.
 fn dependents(dependency: &str) -> Vec<String> {
@@ -53,7 +53,7 @@ fn no_crate_bypasses_a_layer() {
             &INTERFACES[..],
             &["quorid-node", "quorid-state", "quorid-storage"][..],
         ),
-        (&["web", "plans"], &["quorid-grpc"]),
+        (&["web", "cli"], &["quorid-rpc"]),
         (&["service"], &["tonic", "prost", "axum", "rustls"]),
         (&["service", "node", "state"], &["quorid-api"]),
         (&PURE, &["tokio", "quorid-api", "quorid-storage"]),
@@ -284,7 +284,7 @@ fn the_path_of_a_request_opens_no_files() {
     let names = [
         &PURE[..],
         &INTERFACES,
-        &["api", "formats", "plans", "service", "node", "state"],
+        &["api", "formats", "service", "node", "state"],
     ];
     let all = names.concat().into_iter().flat_map(sources).chain(ports());
     // The client library reads certificates and keys.

@@ -5,12 +5,12 @@ use std::{path::PathBuf, pin::pin, time::SystemTime};
 use clap::Args;
 use futures_util::TryStreamExt as _;
 use prost_types::Timestamp;
+use quorid_admin::apps::access::{Query, Table, gaps};
 use quorid_api::{
     AccountName, GroupName,
     proto::{AccessPage, AccessQuery, ListAccessChangesRequest, ListAccessRequest},
 };
 use quorid_lab::table::TextTable;
-use quorid_plans::access::{Query, Table, gaps};
 use serde::Serialize;
 
 use crate::shared::{

@@ -20,16 +20,12 @@ use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
 use icon::IconArgs;
 use preview::PreviewArgs;
+use quorid_admin::{
+    apps::{groups::AppGroups, stored, stored::find, warnings},
+    model::names::Names,
+};
 use quorid_api::{AccountKinds, DeleteAccount, Read};
 use quorid_lab::table::TextColumn;
-use quorid_plans::{
-    app::{
-        groups::AppGroups,
-        stored::{self, find},
-        warnings,
-    },
-    names::Names,
-};
 use secret::SecretArgs;
 use show::ShowAppArgs;
 

@@ -7,13 +7,13 @@
 use std::{path::PathBuf, time::SystemTime};
 
 use clap::Args;
-use quorid_api::Change;
-use quorid_plans::document::{
+use quorid_admin::document::{
     authors,
     difference::{Action, Difference},
     file::Document,
     plan::{Options, Plan, Progress},
 };
+use quorid_api::Change;
 use serde_json::json;
 
 use crate::{

@@ -7,6 +7,7 @@ use std::pin::pin;
 
 use clap::Args;
 use futures_util::StreamExt as _;
+use quorid_admin::site::settings::format_duration;
 use quorid_api::{
     AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
     proto::{
@@ -15,7 +16,6 @@ use quorid_api::{
     },
 };
 use quorid_directory::{DirectorySetting, SettingValueUnit, VisibleAttributes};
-use quorid_plans::settings::format_duration;
 use serde::Serialize;
 use start::Start;
 

@@ -17,10 +17,10 @@ use extras::{Cell, Extra, Extras};
 use futures_util::TryStreamExt as _;
 pub(crate) use groups::with_members;
 use indicatif::ProgressBar;
+use quorid_admin::document::export;
 use quorid_api::{Attribute, Read};
 use quorid_directory::Schema;
 use quorid_formats::{AccountFileFormat, is_read_only_attribute};
-use quorid_plans::document::export;
 use serde::Serialize;
 
 use crate::{

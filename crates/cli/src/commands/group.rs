@@ -8,12 +8,12 @@ use std::{collections::BTreeMap, convert::Infallible, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
+use quorid_admin::authentication::requirement::{Scope, Warnings};
 use quorid_api::{
     AccountName, AddTimedMembers, AttributeEdit, ChangeMembers, DeleteGroup, Error, Group,
     GroupName, Member, MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
     proto::ReferencedAccount,
 };
-use quorid_plans::requirement::{Scope, Warnings};
 use serde::Serialize;
 
 use crate::{

@@ -15,6 +15,7 @@ use std::{future::ready, io::BufRead, panic::resume_unwind, path::PathBuf};
 use clap::Args;
 use futures_util::{Stream, StreamExt as _, stream};
 pub(crate) use groups::{ImportGroupsArgs, import_groups};
+use quorid_admin::import::{Import, report::Recorder};
 use quorid_directory::Schema;
 pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
 use quorid_formats::{
@@ -23,7 +24,6 @@ use quorid_formats::{
     lines::{ImportReadError, ParsedImportLine},
 };
 use quorid_lab::interrupted;
-use quorid_plans::import::{Import, report::Recorder};
 pub(crate) use report::ENTRIES;
 use report::{ImportReporter, Noun};
 pub(crate) use spool::EncryptedSpool;

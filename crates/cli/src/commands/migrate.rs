@@ -6,15 +6,16 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use quorid_api::{Password, pem};
-use quorid_formats::entries::{LdifImportConverter, LdifUsernamesError};
-use quorid_plans::{
+use quorid_admin::{
     import::sync::{Mode, Source},
-    source::{
+    sources::{
         connection::{LdapConnection, LdapServerAddress},
-        reader::{self, Entries, Query},
+        reader,
+        reader::{Entries, Query},
     },
 };
+use quorid_api::{Password, pem};
+use quorid_formats::entries::{LdifImportConverter, LdifUsernamesError};
 
 use crate::{
     commands::{

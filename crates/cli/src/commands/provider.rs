@@ -6,8 +6,8 @@ mod show;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use quorid_admin::providers::find;
 use quorid_api::{AccountName, DeleteAccount, Read};
-use quorid_plans::provider::find;
 use quorid_service::providers::{Preset, untestable_reason};
 use serde_json::json;
 

@@ -9,12 +9,12 @@ mod show;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use quorid_admin::{model::names::Names, provisioning::describe_findings};
 use quorid_api::{
     AccountName, AttributeEdit, Read, Receiver, UpdateAccount,
     proto::control_receiver_request::Control,
 };
 use quorid_directory::provisioning::Protocol;
-use quorid_plans::{names::Names, provisioning::describe_findings};
 
 pub(crate) use self::receipt::Checklist;
 use crate::shared::{

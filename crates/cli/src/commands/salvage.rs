@@ -12,6 +12,7 @@ use std::{
 };
 
 use clap::Args;
+use quorid_admin::change_message;
 use quorid_api::{
     Change, Client, Error, Read, Reason,
     proto::{
@@ -20,7 +21,6 @@ use quorid_api::{
     },
 };
 use quorid_directory::Revision;
-use quorid_grpc::change_message;
 use quorid_server::salvage::{DirectoryCopy, DirectoryCopyError};
 
 use crate::{

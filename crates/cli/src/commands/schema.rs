@@ -4,10 +4,10 @@
 use std::process::ExitCode;
 
 use clap::Subcommand;
+use quorid_admin::model::{names::Names, schema::AttributeSpec};
 use quorid_api::{AttributeDefinition, NewAttribute, Read};
 use quorid_directory::Schema;
 use quorid_lab::table::TextColumn;
-use quorid_plans::{names::Names, schema::AttributeSpec};
 
 use crate::shared::{
     consistency::ConsistencyOptions,
@@ -104,6 +104,6 @@ pub(crate) async fn load_schema(context: &Context) -> CommandResult<&'static Sch
 
 /// Like [`load_schema`], with the given consistency.
 pub(crate) async fn read_schema(context: &Context, read: Read) -> CommandResult<&'static Schema> {
-    let schema = quorid_plans::schema::read(&context.client, read).await?;
+    let schema = quorid_admin::model::schema::read(&context.client, read).await?;
     Ok(Box::leak(Box::new(schema)))
 }

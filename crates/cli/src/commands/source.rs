@@ -7,8 +7,8 @@ mod sync;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use quorid_admin::sources::spec as source_spec;
 use quorid_api::proto::{SetSourceRequest, Source};
-use quorid_plans::source_spec;
 use serde_json::json;
 
 use crate::shared::{

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use quorid_admin::{apps::metadata::Document, document::file};
 use quorid_api::{Endpoint, fuzzing::assert_endpoint};
 use quorid_directory::AttributeSyntax;
 use quorid_formats::text::read_text;
@@ -11,7 +12,6 @@ use quorid_net::{
     named_server::NamedServer,
     tls::{Holder, holder_of},
 };
-use quorid_plans::{app::metadata::Document, document::file};
 use quorid_server::config::{self, ValidatedServerConfig};
 use quorid_storage::ServerIdentity;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};

@@ -5,12 +5,12 @@
 //! an LDAP filter, a server URL and an attribute description.
 
 use clap::ValueEnum as _;
+use quorid_admin::sources::{connection::LdapServerAddress, filter};
 use quorid_directory::Schema;
 use quorid_formats::{
     AccountFileFormat, DateFormat, Preset, ReadOptions, columns::ImportColumnRules,
     ldap::ValueRange, lines::AccountImportFileReader, text::TextDecodingReader,
 };
-use quorid_plans::source::{connection::LdapServerAddress, filter};
 
 /// Checks that no parser panics, that a URL round-trips, and that range retrieval always advances.
 pub fn check(data: &[u8]) {

@@ -133,7 +133,7 @@ impl Context {
         if self.out.is_json() {
             return;
         }
-        match quorid_plans::access::effects(&self.client, &self.draft).await {
+        match quorid_admin::apps::access::effects(&self.client, &self.draft).await {
             Ok(effects) => effects.iter().for_each(|effect| self.out.note(effect)),
             // A user may be allowed to make a change, but not to see who has access.
             Err(error) if error.is_denied() => {}
@@ -141,7 +141,7 @@ impl Context {
         }
     }
 
-    pub(crate) fn note_unknown_effects(&self, error: &quorid_plans::Error) {
+    pub(crate) fn note_unknown_effects(&self, error: &quorid_admin::Error) {
         let note = format!("cannot determine the effects on access: {}", error.message);
         self.out.note(&note);
     }

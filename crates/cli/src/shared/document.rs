@@ -8,13 +8,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorid_api::Password;
-use quorid_directory::SsoConfiguration;
-use quorid_formats::text::read_text;
-use quorid_plans::{
+use quorid_admin::{
     Files as _,
     document::{difference::Difference, file::Document, plan::Progress},
 };
+use quorid_api::Password;
+use quorid_directory::SsoConfiguration;
+use quorid_formats::text::read_text;
 use serde_json::{Value, json};
 
 use crate::shared::{
@@ -123,7 +123,7 @@ impl Progress for Printer<'_> {
         self.0.out.flush()
     }
 
-    fn failed(&mut self, app: &str, error: quorid_plans::Error) -> CommandResult {
+    fn failed(&mut self, app: &str, error: quorid_admin::Error) -> CommandResult {
         report_failure(app, error, self.0)
     }
 

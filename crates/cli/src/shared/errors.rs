@@ -6,11 +6,11 @@ pub(crate) mod hints;
 use std::{collections::BTreeMap, fmt, io};
 
 pub(crate) use cause::Cause;
+use quorid_admin::ErrorKind;
 use quorid_api::{Code, Error, InvalidServer, Reason, Rejected, TlsError, Unavailable};
 use quorid_frontend::metrics::code_name;
 use quorid_lab::{LabError, terminal::escape, testbed::TestbedError};
 use quorid_net::certs::CertError;
-use quorid_plans::ErrorKind;
 use quorid_server::config::ServerConfigError;
 use serde_json::{Value, json};
 
@@ -261,8 +261,8 @@ impl From<Error> for CommandFailure {
     }
 }
 
-impl From<quorid_plans::Error> for CommandFailure {
-    fn from(error: quorid_plans::Error) -> Self {
+impl From<quorid_admin::Error> for CommandFailure {
+    fn from(error: quorid_admin::Error) -> Self {
         let message = error.message;
         let failure = match error.kind {
             ErrorKind::Invalid => Self::usage(message),

@@ -1,5 +1,5 @@
 //! Reads the local files and fetches the URLs that a spec refers to. A *spec* is the desired
-//! configuration of an object, such as an app, from which `quorid_plans` computes the changes.
+//! configuration of an object, such as an app, from which `quorid_admin` computes the changes.
 
 use std::{
     env,
@@ -12,9 +12,9 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::{Request, header};
+use quorid_admin::{Error, ErrorKind, Files, Result};
 use quorid_api::pem;
 use quorid_formats::text::read_text;
-use quorid_plans::{Error, ErrorKind, Files, Result};
 use quorid_presets::PUBLIC_AUTHORITIES;
 use quorid_runtime::{http_client::Client, seams::TcpNetwork};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -26,7 +26,7 @@ const DER_SEQUENCE: &[u8] = b"\x30\x82";
 const NOT_PEM: &str = "it is a binary (DER) certificate, but PEM is needed; export it as \"Base-64 \
     encoded X.509\", or convert it with `openssl x509 -inform der -in FILE -out ca.pem`";
 
-/// Gives `quorid_plans` access to this host's files and to the network.
+/// Gives `quorid_admin` access to this host's files and to the network.
 pub(crate) struct LocalFiles;
 
 impl Files for LocalFiles {

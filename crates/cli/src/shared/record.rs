@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use prost_types::Timestamp;
+pub(crate) use quorid_admin::document::authors::author;
 use quorid_api::{Account, Attribute, proto::ReferencedAccount};
 use quorid_directory::{LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
 use quorid_formats::is_appended;
 pub(crate) use quorid_formats::{COMPUTED_COLUMNS, KIND, SERVICE, USER, attributes};
-pub(crate) use quorid_plans::document::authors::author;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use serde::Serialize;
 

@@ -5,11 +5,11 @@
 use std::{io::Write as _, sync::Arc};
 
 use prost::Message as _;
+use quorid_admin::site::backup_stream::rows_of;
 use quorid_api::proto::{BackupHead, BackupPart, BackupTail, backup_part::Part};
 use quorid_directory::{
     AttributeEdit, FeatureLevel, FullName, ObjectId, ObjectKind, Operation, Time, Username,
 };
-use quorid_grpc::backup::rows_of;
 use quorid_node::{AppliedEntries, apply_entries};
 use quorid_state::{DirectoryStore, encode_command, fuzzing::log_entries::command};
 use quorid_storage::{

@@ -6,12 +6,12 @@ use std::{
 };
 
 use age::secrecy::ExposeSecret as _;
+use quorid_admin::site::backup_stream::rows_of;
 use quorid_api::proto::{BackupHead, BackupPart, BackupSecret, BackupTail, backup_part::Part};
 use quorid_directory::{
     AttributeEdit, ClientAddress, Command, CommonName, FeatureLevel, FullName, ObjectId,
     ObjectKind, Operation, Principal, RequestId, Revision, StoredHash, Time, Username,
 };
-use quorid_grpc::backup::rows_of;
 use quorid_net::named_server::NamedServer;
 use quorid_state::{DirectoryStore, encode_command};
 use quorid_storage::{

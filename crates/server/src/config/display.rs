@@ -2,7 +2,7 @@
 
 use std::{fmt, path::Path};
 
-use quorid_plans::settings::format_duration;
+use quorid_admin::site::settings::format_duration;
 
 use super::{
     AcmeConfigSection, FallbackConfigSection, LogMessageFormat, ValidatedServerConfig, proxy,

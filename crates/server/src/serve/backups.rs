@@ -31,13 +31,13 @@ use futures_util::{
     future::{join, join_all},
 };
 use parking_lot::Mutex;
+use quorid_admin::site::backup_stream::parts;
 use quorid_api::proto::{ArchiveStatus, BackupPlace, StoredBackup};
 use quorid_directory::{BackupSchedule, Bucket, PlantedBug, Time, is_planted};
 use quorid_frontend::{
     Frontend,
     backups::{LACKS_SECRET, PlaceKind},
 };
-use quorid_grpc::backup::parts;
 use quorid_node::{
     BackupError, Freshness, IfNotLeader, RaftNode, ServerUnavailable, secrets::ADVICE,
 };

@@ -109,7 +109,7 @@ impl RunningServer {
         let metrics = Arc::new(Metrics::new());
         let apps_tls = tls.client_config_apps(seams.public_authorities.clone())?;
         let egress = Arc::new(Egress::new(Arc::clone(&seams.network)));
-        let source_client = quorid_plans::source::Client::new(
+        let source_client = quorid_admin::sources::Client::new(
             Arc::<Egress>::clone(&egress),
             &seams.public_authorities,
         );
@@ -302,10 +302,10 @@ impl RunningServer {
         let sources = super::sources::run(Arc::downgrade(&frontend), source_client);
         let sources = threads.spawn(sources);
 
-        let api = quorid_grpc::router(&frontend);
+        let api = quorid_rpc::router(&frontend);
         let web = Arc::new(Web::new(
             Arc::clone(&frontend),
-            Box::new(move |caller| quorid_grpc::local_client(api.clone(), caller)),
+            Box::new(move |caller| quorid_rpc::local_client(api.clone(), caller)),
             config.console,
             config.sso,
             config.language,

@@ -9,9 +9,9 @@ use std::{
     time::Duration,
 };
 
+use quorid_admin::sources::Client;
 use quorid_directory::{ClientAddress, SourceRun, SourceSettings, SourceStep, SyncSource};
 use quorid_frontend::Frontend;
-use quorid_plans::source::Client;
 use quorid_service::{Caller, IfNotLeader};
 use tokio::{
     runtime::Handle,
@@ -194,7 +194,7 @@ fn sync_job(
         let ldap = source.settings.ldap.as_ref()?;
         Some(match frontend.service.sources().bind_password(ldap) {
             Ok(secret) => {
-                let directory = quorid_grpc::local_client(quorid_grpc::router(&frontend), caller);
+                let directory = quorid_rpc::local_client(quorid_rpc::router(&frontend), caller);
                 Box::pin(client.sync(directory, &source, ldap, &secret)).await
             }
             Err(why) => failure(why),

@@ -8,8 +8,8 @@ pub(super) mod actions;
 pub(super) mod offboardings;
 pub(super) mod receipt;
 
+use quorid_admin::provisioning::{ScimOptions, TargetSpec};
 use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, provisioning::Protocol};
-use quorid_plans::provisioning::{ScimOptions, TargetSpec};
 use quorid_presets::SCIM_PRESETS;
 use quorid_service::{
     ServiceError,

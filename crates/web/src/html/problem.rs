@@ -3,13 +3,13 @@
 use std::{fmt::Display, time::Duration};
 
 use http::StatusCode;
+use quorid_admin::ErrorKind;
 use quorid_api::{Code, Reason, Rejected};
 use quorid_directory::{
     Rejection, RejectionClass as Class, WeakPasswordReason, delegation, providers::Refusal,
 };
 use quorid_languages::Language;
 use quorid_passwords::PasswordHashingError;
-use quorid_plans::ErrorKind;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
 
@@ -182,7 +182,7 @@ pub(crate) fn text(error: &ServiceError) -> String {
 /// Returns the status and the text for the error of a plan, which is a change that takes several
 /// API requests. Fails if the visitor's session has ended.
 pub(crate) fn plan_failure(
-    error: &quorid_plans::Error,
+    error: &quorid_admin::Error,
 ) -> Result<(StatusCode, String), ServiceError> {
     let status = match &error.kind {
         ErrorKind::Request(request) => match &**request {
@@ -269,7 +269,7 @@ impl Page {
     }
 
     /// Shows the error of a plan, with its status. Fails if the visitor's session has ended.
-    pub(crate) fn plan_error(self, error: &quorid_plans::Error) -> Result<Self, ServiceError> {
+    pub(crate) fn plan_error(self, error: &quorid_admin::Error) -> Result<Self, ServiceError> {
         let (status, text) = plan_failure(error)?;
         Ok(self.error(status, text))
     }

@@ -1,12 +1,12 @@
 //! `quorid app create` and `modify`: register or change one app, and print its settings.
 
 use clap::Args;
-use quorid_api::{AccountName, Read};
-use quorid_plans::app::{
+use quorid_admin::apps::{
     groups::AppGroups,
     plan::{Mode, Plan},
     spec::AppSpec,
 };
+use quorid_api::{AccountName, Read};
 
 use super::flags::FlagArgs;
 use crate::shared::{

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use quorid_plans::app::{
+use quorid_admin::apps::{
     batch::Batch,
     plan::{Mode, Plan, PlannedNames},
 };

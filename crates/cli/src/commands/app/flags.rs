@@ -2,8 +2,8 @@
 //! from the table in `quorid_directory::app_options`.
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
+use quorid_admin::apps::spec::Flags;
 use quorid_directory::app_options::{Flag, flags};
-use quorid_plans::app::spec::Flags;
 
 /// The flags that were given.
 #[derive(Debug, Default)]

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorid_admin::apps::stored::find;
 use quorid_api::{ChangeSsoRequest, Read, proto::AppIcon};
 use quorid_directory::LoginPageAppearance;
-use quorid_plans::app::stored::find;
 use serde_json::json;
 
 use crate::shared::{

@@ -2,9 +2,9 @@
 //! denied.
 
 use clap::Args;
+use quorid_admin::apps::stored::{account_name, find, to_service};
 use quorid_api::{Read, proto::PreviewClaimsRequest};
 use quorid_directory::is_app;
-use quorid_plans::app::stored::{account_name, find, to_service};
 use serde::Serialize;
 use serde_json::{Map, Value};
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
+use quorid_admin::apps::stored::{account_name, client_id, find, to_service};
 use quorid_api::{Account, NewToken, Read, TokenName};
 use quorid_directory::app::App;
-use quorid_plans::app::stored::{account_name, client_id, find, to_service};
 use serde::Serialize;
 
 use crate::{

@@ -5,17 +5,17 @@
 //! URLs.
 
 use clap::Args;
-use quorid_api::{Account, Read};
-use quorid_directory::app::uses_saml;
-use quorid_plans::{
-    app::{
+use quorid_admin::{
+    apps::{
         attribute::{APP_ADDRESS, REDIRECT_URI},
         groups::AppGroups,
         spec,
         stored::{called_apis, find, to_service, values},
     },
-    names::Names,
+    model::names::Names,
 };
+use quorid_api::{Account, Read};
+use quorid_directory::app::uses_saml;
 use quorid_presets::{Snippet, SsoAppPreset};
 use serde::Serialize;
 

@@ -19,15 +19,17 @@ use quorid_lab::table::TextTable;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::commands::cert::ca_key::{self, CaKeyOptions};
-use crate::shared::{
-    bucket::BucketOptions,
-    context::Context,
-    errors::{Cause, CommandFailure, CommandResult},
-    options::ConnectionOptions,
-    record::{now_ms, optional_time},
-    run::{ClientArgs, NoArgs, client},
-    terminal::escape,
+use crate::{
+    commands::cert::ca_key::{self, CaKeyOptions},
+    shared::{
+        bucket::BucketOptions,
+        context::Context,
+        errors::{Cause, CommandFailure, CommandResult},
+        options::ConnectionOptions,
+        record::{now_ms, optional_time},
+        run::{ClientArgs, NoArgs, client},
+        terminal::escape,
+    },
 };
 
 /// Advice for a key that is shown once.
@@ -199,7 +201,7 @@ fn merge_settings(
         backups.recipients = if backups.bucket.is_empty() {
             stored.recipients
         } else {
-            quorid_plans::backups::recipients(site)
+            quorid_admin::site::backups::recipients(site)
         };
     }
     if backups.recipients.is_empty() && !backups.bucket.is_empty() {

@@ -2,12 +2,12 @@
 //! servers.
 
 use clap::Args;
+use quorid_admin::{
+    authentication::requirement::Warnings,
+    site::settings::{format_value, parse},
+};
 use quorid_api::{Setting, SettingChange};
 use quorid_lab::table::{TextColumn, TextTable};
-use quorid_plans::{
-    requirement::Warnings,
-    settings::{format_value, parse},
-};
 use serde_json::json;
 
 use crate::shared::{context::Context, errors::CommandResult};

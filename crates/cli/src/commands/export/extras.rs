@@ -7,10 +7,10 @@ use std::{
 
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
+use quorid_admin::model::names::values;
 use quorid_api::{Account, AccountName, Error, Read, Reason};
 use quorid_directory::{SECOND_FACTORS, Schema};
 use quorid_formats::{EXPIRING_GROUPS, LAST_LOGIN_DAY};
-use quorid_plans::names::values;
 use serde::Serialize;
 
 use super::{report::Memberships, with_members};

@@ -7,6 +7,10 @@ use std::{
 };
 
 use futures_util::TryStreamExt as _;
+use quorid_admin::{
+    apps::access::{Query, Table},
+    model::names::{is_set, values},
+};
 use quorid_api::{
     Account, AccountKinds, Error, GroupName, Read, Reason,
     proto::{AccessQuery, ListAccessRequest},
@@ -14,10 +18,6 @@ use quorid_api::{
 use quorid_directory::{
     DEPARTMENT, DISABLED, EXPIRES, HOLDS, Hold, LoginBlock, MAIL, ROLE, SECOND_FACTORS, Schema,
     TITLE,
-};
-use quorid_plans::{
-    access::{Query, Table},
-    names::{is_set, values},
 };
 use quorid_runtime::seams::{Clock as _, SystemClock};
 

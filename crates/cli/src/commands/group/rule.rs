@@ -1,8 +1,8 @@
 //! `quorid group rule`: sets the attribute-based rule that determines a group's members.
 
 use clap::Args;
+use quorid_admin::groups::rule::Plan;
 use quorid_api::GroupName;
-use quorid_plans::rule::Plan;
 use serde_json::json;
 
 use crate::shared::{context::Context, errors::CommandResult, terminal::escape_lines};

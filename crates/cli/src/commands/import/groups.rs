@@ -1,14 +1,14 @@
 //! `quorid group import`: creates and updates groups from a file.
 
 use clap::Args;
+use quorid_admin::import::{
+    Import,
+    report::{GROUP, Recorder, Rejection, Report as _},
+};
 use quorid_formats::{
     columns::ImportColumnRules,
     entries::LdifGroup,
     groups::{GroupFileColumns, GroupImportFileReader},
-};
-use quorid_plans::import::{
-    Import,
-    report::{GROUP, Recorder, Rejection, Report as _},
 };
 
 use super::{AccountFileFormat, FilePosition, report::ImportReporter, source};

@@ -18,16 +18,7 @@ use std::{
 };
 
 use clap::Args;
-use quorid_api::{Attribute, AttributeDefinition, Client, NewAccount, NewAttribute, Reason};
-use quorid_directory::{
-    ALLOWS_PLAIN_HTTP, DirectorySetting, FeatureLevel, KEYCLOAK_SOURCE, Schema,
-};
-use quorid_formats::{
-    entries::IgnoredLdifItemCounts,
-    keycloak::{CLAIMED_VALUES_MAX, Site, Survey, UserRules},
-};
-use quorid_lab::interrupted;
-use quorid_plans::{
+use quorid_admin::{
     document::{
         difference::Difference,
         migration::{Migration, Options},
@@ -39,6 +30,15 @@ use quorid_plans::{
         sync::{RealmPlan, RealmPlanner},
     },
 };
+use quorid_api::{Attribute, AttributeDefinition, Client, NewAccount, NewAttribute, Reason};
+use quorid_directory::{
+    ALLOWS_PLAIN_HTTP, DirectorySetting, FeatureLevel, KEYCLOAK_SOURCE, Schema,
+};
+use quorid_formats::{
+    entries::IgnoredLdifItemCounts,
+    keycloak::{CLAIMED_VALUES_MAX, Site, Survey, UserRules},
+};
+use quorid_lab::interrupted;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -342,7 +342,7 @@ impl Progress for ProgressPrinter<'_> {
         }
     }
 
-    fn failed(&mut self, name: &str, error: quorid_plans::Error) -> CommandResult {
+    fn failed(&mut self, name: &str, error: quorid_admin::Error) -> CommandResult {
         let mut message = error.message;
         message.extend(error.hints.iter().map(|hint| format!("; try: {hint}")));
         self.report.left_out(NO_LINE, name, message)

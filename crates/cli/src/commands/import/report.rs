@@ -6,12 +6,12 @@
 use std::{fmt, io::Write as _, time::Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use quorid_api::{AccountName, proto::SourceRun};
-use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
-use quorid_plans::import::{
+use quorid_admin::import::{
     report::{Effect, GROUP, Gain, ImportResult, Loss, NO_LINE, Rejection, Report},
     sync::Outcome,
 };
+use quorid_api::{AccountName, proto::SourceRun};
+use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
 use serde::Serialize;
 use serde_json::{Value, json};
 

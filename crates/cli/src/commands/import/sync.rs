@@ -3,8 +3,7 @@
 use std::{io::BufRead, panic::resume_unwind, time::Duration};
 
 use clap::Args;
-use quorid_directory::SourceSettings;
-use quorid_plans::{
+use quorid_admin::{
     Error,
     import::{
         Import,
@@ -12,6 +11,7 @@ use quorid_plans::{
         sync::{Mode, Planner, Source},
     },
 };
+use quorid_directory::SourceSettings;
 use tokio::{sync::oneshot, time::timeout};
 
 use super::{AccountImportFileReader, report::ImportReporter, source::show_warnings};

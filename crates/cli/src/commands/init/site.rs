@@ -119,6 +119,9 @@ impl EmailOptions {
             password_file: install_options.files.mail_password_file.clone(),
             ..MailConfigSection::default()
         };
-        Ok(section.validated()?.as_ref().map(quorid_grpc::shared_email))
+        Ok(section
+            .validated()?
+            .as_ref()
+            .map(quorid_admin::shared_email))
     }
 }

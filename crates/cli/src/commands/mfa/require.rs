@@ -1,17 +1,17 @@
 //! `quorid mfa require` and `quorid mfa waive`: set and remove login requirements.
 
 use clap::{ArgGroup, Args};
+use quorid_admin::{
+    apps::stored::to_service,
+    authentication::requirement::{Impact, Scope, WITHOUT_SSO},
+    model::names::Names,
+};
 use quorid_api::{
     AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
     UpdateAccount, UpdateGroup,
 };
 use quorid_directory::{DirectorySetting, LoginRequirement, is_api, is_app};
 use quorid_lab::table::TextTable;
-use quorid_plans::{
-    app::stored::to_service,
-    names::Names,
-    requirement::{Impact, Scope, WITHOUT_SSO},
-};
 use serde_json::{Value, json};
 
 use crate::shared::{

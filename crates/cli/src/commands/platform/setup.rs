@@ -78,7 +78,7 @@ pub(super) async fn run(
     // *Recipients* are the public keys to which backups are encrypted. `current` are those that the
     // cluster reports, and `trusted` those that this command knows itself.
     let site = client.site().await?;
-    let current = quorid_plans::backups::recipients(&site);
+    let current = quorid_admin::site::backups::recipients(&site);
     let trusted = trusted_recipients(options, keys, current.is_empty()).await?;
     let recipients = if current.is_empty() {
         &trusted

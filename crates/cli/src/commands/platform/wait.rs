@@ -65,7 +65,7 @@ async fn check(args: &WaitArgs, client: &Client) -> CommandResult {
     }
     let site = client.site().await?;
     // The backup key is set last, after single sign-on, so it shows that both are set up.
-    if args.sso && quorid_plans::backups::recipients(&site).is_empty() {
+    if args.sso && quorid_admin::site::backups::recipients(&site).is_empty() {
         return Err(not_ready("there is no backup key yet"));
     }
     Ok(())

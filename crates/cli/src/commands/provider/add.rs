@@ -6,9 +6,9 @@ use clap::{
     Args,
     builder::{PossibleValue, PossibleValuesParser},
 };
+use quorid_admin::{model::names::Names, providers::find};
 use quorid_api::{AccountName, AttributeEdit, ProviderSettings, Read, UpdateAccount};
 use quorid_directory::{PROVIDER_QUIRK, providers::Permission};
-use quorid_plans::{names::Names, provider::find};
 use quorid_service::providers::{Preset, Quirk, redirect_uri};
 
 use super::show::Output;

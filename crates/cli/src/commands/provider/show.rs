@@ -3,12 +3,12 @@
 use std::pin::pin;
 
 use futures_util::TryStreamExt as _;
+use quorid_admin::{model::names::Names, providers::find};
 use quorid_api::{AccountName, Provider, ProviderLink, ProviderSettings, Read};
 use quorid_directory::{
     CONFIRMED_LOGIN_NAME, PROVIDER_QUIRK, SSH_PUBLIC_KEY, providers::Permission,
 };
 use quorid_lab::table::TextColumn;
-use quorid_plans::{names::Names, provider::find};
 use serde::Serialize;
 
 use super::{NameArgs, UserArgs};

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
+use quorid_admin::provisioning::{ScimOptions, TargetSpec};
 use quorid_api::{Receiver, proto::control_receiver_request::Control};
 use quorid_directory::provisioning::Protocol;
-use quorid_plans::provisioning::{ScimOptions, TargetSpec};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::provisioning::{check_secret, normalize_header, webhook_secret};
 use serde_json::json;

@@ -3,8 +3,8 @@
 use std::{io, path::PathBuf};
 
 use clap::Args;
+use quorid_admin::sources::{spec as source_spec, spec::SourceSpec};
 use quorid_api::{Error, Password, proto::Source};
-use quorid_plans::source_spec::{self, SourceSpec};
 use serde_json::json;
 
 use super::{read, show};

@@ -1,9 +1,9 @@
 //! `quorid source list` and `quorid source show`. A source is an HR file or an LDAP server from
 //! which users are synced. Quorid can store the passwords that an LDAP source has checked.
 
+use quorid_admin::sources::spec::format_interval;
 use quorid_api::proto::{LdapSourceSettings, Source, SourceList, SourceRun, SourceSettings};
 use quorid_lab::table::TextTable;
-use quorid_plans::source_spec::format_interval;
 use serde_json::{Value, json};
 
 use super::{NameArgs, read};

@@ -8,9 +8,9 @@
 use std::time::Duration;
 
 use clap::Args;
+use quorid_admin::site::domain::StrandedUsers;
 use quorid_api::Error;
 use quorid_oidc::OidcIssuerUrl;
-use quorid_plans::domain::StrandedUsers;
 use serde_json::json;
 use tokio::{net::lookup_host, time::timeout};
 

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
+use quorid_admin::model::names::{Names, values};
 use quorid_api::{Account, AccountKinds, ChangeSsoRequest, Read};
 use quorid_directory::{SAML_ENTITY, SAML_KEY, SsoConfiguration};
-use quorid_plans::names::{Names, values};
 
 use super::show;
 use crate::shared::{

@@ -1,8 +1,8 @@
 //! `quorid create`: creates an account.
 
 use clap::Args;
+use quorid_admin::model::names::values;
 use quorid_api::{AccountName, NewAccount};
-use quorid_plans::names::values;
 
 use crate::{
     commands::{

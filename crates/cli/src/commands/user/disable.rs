@@ -1,12 +1,12 @@
 //! `quorid disable` and `quorid enable`: revoke and restore an account's access.
 
 use clap::Args;
+use quorid_admin::{
+    apps::logout::{connected_apps, longest_token_lifetime_ms},
+    model::names::Names,
+};
 use quorid_api::{Account, AccountName, AttributeEdit, Client, Read, UpdateAccount};
 use quorid_directory::{DISABLED, HOLDS, Hold, Revision};
-use quorid_plans::{
-    logout::{connected_apps, longest_token_lifetime_ms},
-    names::Names,
-};
 use serde_json::json;
 
 use crate::{

@@ -1,11 +1,11 @@
 //! `quorid modify`: changes the names, attributes or password of an account.
 
 use clap::Args;
-use quorid_api::{Error, Password, PasswordChange, Reason, UpdateAccount};
-use quorid_plans::{
-    app::warnings::after_renaming,
-    requirement::{Scope, Warnings},
+use quorid_admin::{
+    apps::warnings::after_renaming,
+    authentication::requirement::{Scope, Warnings},
 };
+use quorid_api::{Error, Password, PasswordChange, Reason, UpdateAccount};
 
 use crate::shared::{
     assignment::AttributeChangeOptions,

@@ -3,10 +3,10 @@
 use std::time::SystemTime;
 
 use clap::Args;
+use quorid_admin::model::names::values;
 use quorid_api::{Account, AccountName};
 use quorid_directory::is_true;
 use quorid_formats::entries::stored_username;
-use quorid_plans::names::values;
 
 use crate::shared::{consistency::ConsistencyOptions, context::Context, errors::CommandResult};
 

@@ -1,12 +1,12 @@
 //! Instructions for an M2M app: how it gets scopes, and a command that requests a token.
 
-use quorid_api::Account;
-use quorid_directory::app::App;
-use quorid_plans::app::{
+use quorid_admin::apps::{
     attribute::{API_ADDRESS, WORKLOAD},
     groups::{AppGroups, Grants},
     stored::{to_service, values},
 };
+use quorid_api::Account;
+use quorid_directory::app::App;
 use quorid_presets::{HIDDEN_SECRET, Snippet};
 
 use super::snippet::Issuer;

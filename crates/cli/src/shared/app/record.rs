@@ -3,15 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use quorid_api::{Account, Client};
-use quorid_directory::{
-    DISABLED, FeatureLevel, NEEDS_PKCE, REDIRECT_PATTERN, Section, TOKEN_FORMAT,
-    access::OpenTo,
-    app_options::flags,
-    client::{self, AddressKind, Flow, TriedAddress},
-    is_api, is_app,
-};
-use quorid_plans::app::{
+use quorid_admin::apps::{
     attribute::{
         ACCESS_TOKEN_LIFETIME, API_ADDRESS, APP_ADDRESS, APP_NAME, CLAIM, CLIENT_ALIAS, CLIENT_KEY,
         CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
@@ -23,6 +15,14 @@ use quorid_plans::app::{
     keys::fingerprint,
     spec::Flags,
     stored::{call_names, to_service, values},
+};
+use quorid_api::{Account, Client};
+use quorid_directory::{
+    DISABLED, FeatureLevel, NEEDS_PKCE, REDIRECT_PATTERN, Section, TOKEN_FORMAT,
+    access::OpenTo,
+    app_options::flags,
+    client::{self, AddressKind, Flow, TriedAddress},
+    is_api, is_app,
 };
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! The settings to enter in an app that uses SAML.
 
+use quorid_admin::apps::{attribute::SAML_KEY, stored::values};
 use quorid_api::{Account, SsoConfiguration};
-use quorid_plans::app::{attribute::SAML_KEY, stored::values};
 use quorid_saml::{CERTIFICATE_PATH, LOGIN_PATH, METADATA_PATH, START_PATH};
 use serde::Serialize;
 

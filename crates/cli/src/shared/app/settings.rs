@@ -1,15 +1,15 @@
 //! Settings that an admin pastes into an app.
 
-use quorid_directory::app::{App, Kind};
-use quorid_plans::{
+use quorid_admin::{
     Change,
-    app::{
+    apps::{
         attribute::{API_ADDRESS, REDIRECT_URI, WORKLOAD},
         groups::{AppGroups, Grants},
         plan::{Outcome, Plan, RegisteredApp},
         stored::{call_names, client_id, to_service, values},
     },
 };
+use quorid_directory::app::{App, Kind};
 use quorid_presets::Snippet;
 use serde::Serialize;
 use serde_json::json;
@@ -107,7 +107,7 @@ pub(crate) fn change_lines(changes: &[Change]) -> String {
 /// Prints the failure of one app of a file.
 pub(crate) fn report_failure(
     name: &str,
-    error: quorid_plans::Error,
+    error: quorid_admin::Error,
     context: &Context,
 ) -> CommandResult {
     let failure = CommandFailure::from(error);

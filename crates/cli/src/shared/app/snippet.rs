@@ -5,11 +5,11 @@
 
 use std::{net::Ipv4Addr, path};
 
-use quorid_api::Account;
-use quorid_plans::app::{
+use quorid_admin::apps::{
     attribute::{ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS},
     stored::{client_id, values},
 };
+use quorid_api::Account;
 use quorid_presets::{PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset};
 
 use crate::shared::{

@@ -357,7 +357,7 @@ mod tests {
         let settings = config::parse(Path::new("quorid.toml"), &table.replace("# ", ""));
         let settings = settings.and_then(|settings| settings.mail.validated());
         let settings = settings.expect("valid").expect("mail settings");
-        assert_eq!(quorid_grpc::shared_email(&settings), email);
+        assert_eq!(quorid_admin::shared_email(&settings), email);
     }
 
     #[test]

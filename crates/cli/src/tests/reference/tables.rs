@@ -5,11 +5,11 @@
 
 use std::fs;
 
+use quorid_admin::site::settings::format_duration;
 use quorid_directory::{
     DirectorySetting, ObjectKind, Schema, SettingValueUnit, VisibleAttributes, app_options::flags,
 };
 use quorid_frontend::metrics::Metrics;
-use quorid_plans::settings::format_duration;
 
 use super::{assert_current, code_list, config_keys, inline, page, path, table};
 use Cell::{Fact, Prose};

@@ -1,8 +1,8 @@
 //! Tests that `--check` of an export sees each change by hand. The lists of attributes and settings
 //! come from the schema.
 
+use quorid_admin::site::settings;
 use quorid_directory::{DirectorySetting, ObjectKind, Schema, SchemaAttribute};
-use quorid_plans::settings;
 use quorid_test_support::app::text;
 use serde_json::Value;
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeSet, HashMap};
 
 use futures_util::TryStreamExt as _;
+use quorid_admin::model::names::values;
 use quorid_api::{Client, GroupName, Read};
-use quorid_plans::names::values;
 use uuid::Uuid;
 
 use super::domain::ATTRIBUTES;

@@ -1,8 +1,8 @@
 //! Web console page that lists inactive accounts, and on which admins have them disabled.
 
+use quorid_admin::site::settings::format_duration;
 use quorid_api::SettingChange;
 use quorid_directory::{DirectorySetting, Role};
-use quorid_plans::settings::format_duration;
 use quorid_service::{InactivityReport, ServiceError};
 
 use crate::{
@@ -117,14 +117,14 @@ fn save_form(report: &InactivityReport) -> PageForm {
 }
 
 /// Saves the settings of [`save_form`]: the time without a login, in ms, and the limit.
-async fn save(visit: &Visit) -> quorid_plans::Result {
+async fn save(visit: &Visit) -> quorid_admin::Result {
     let mut changes = Vec::new();
     for setting in [
         DirectorySetting::DormantAfter,
         DirectorySetting::DormantLimit,
     ] {
         let Ok(value) = visit.form.get(setting.as_str()).trim().parse() else {
-            return Err(quorid_plans::Error::invalid(format!(
+            return Err(quorid_admin::Error::invalid(format!(
                 "{setting} must be a whole number"
             )));
         };

@@ -5,15 +5,15 @@
 //! the requests.
 
 use http::StatusCode;
+use quorid_admin::apps::{
+    groups::Grant,
+    plan::{Mode, Outcome, Plan},
+    spec::AppSpec,
+};
 use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLIENT_FLOW,
     CLIENT_KEY, OPENS_APP, ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI,
     WORKLOAD, app::Kind, client::Flow, is_true,
-};
-use quorid_plans::app::{
-    groups::Grant,
-    plan::{Mode, Outcome, Plan},
-    spec::AppSpec,
 };
 use quorid_presets::{SamlPreset, SsoAppPreset};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError};
@@ -167,8 +167,8 @@ impl From<ServiceError> for CreateError {
     }
 }
 
-impl From<quorid_plans::Error> for CreateError {
-    fn from(error: quorid_plans::Error) -> Self {
+impl From<quorid_admin::Error> for CreateError {
+    fn from(error: quorid_admin::Error) -> Self {
         match problem::plan_failure(&error) {
             Ok((status, text)) => Self::Other(status, text),
             Err(error) => Self::Service(error),

@@ -8,17 +8,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorid_api::{AccountName, Draft, UpdateAccount};
-use quorid_directory::{
-    AttributeEdit, DirectoryObject, EditAction, LOGIN_NAME, Schema, is_oauth_client,
-};
-use quorid_plans::{
+use quorid_admin::{
     Change, Files,
-    app::{
+    apps::{
         attribute::{ENABLING, KEYED_ATTRIBUTES},
         plan::{Mode, Plan},
         spec::CheckedSpec,
     },
+};
+use quorid_api::{AccountName, Draft, UpdateAccount};
+use quorid_directory::{
+    AttributeEdit, DirectoryObject, EditAction, LOGIN_NAME, Schema, is_oauth_client,
 };
 
 use crate::{
@@ -76,7 +76,7 @@ pub(crate) async fn check_edits(
     visit: &Visit,
     app: &DirectoryObject,
     edits: &[AttributeEdit],
-) -> quorid_plans::Result<Option<Plan>> {
+) -> quorid_admin::Result<Option<Plan>> {
     let attributes = edits
         .iter()
         .filter(|edit| edit.attribute != LOGIN_NAME)

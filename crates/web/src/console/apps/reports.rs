@@ -4,13 +4,16 @@ mod summary;
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use quorid_admin::apps::{
+    access,
+    access::{Query, Table},
+};
 use quorid_api::{
     AccountName, AttributeEdit, Client, DeleteAccount, DeleteGroup, Draft, GroupName,
     UpdateAccount,
     proto::{AccessQuery, ListAccessChangesRequest, ListAccessRequest},
 };
 use quorid_directory::{DirectoryObject, ObjectKind, Role, Time, is_api, is_app};
-use quorid_plans::access::{self, Query, Table};
 use quorid_service::ServiceError;
 
 use crate::{
@@ -245,7 +248,7 @@ pub(crate) fn link(visit: &Visit, page: &Page, object: &DirectoryObject) -> Opti
 pub(crate) async fn effects(
     client: &Client,
     draft: &Draft,
-    draft_result: quorid_plans::Result,
+    draft_result: quorid_admin::Result,
 ) -> PageSection {
     let sentences = match draft_result {
         Ok(()) => access::effects(client, draft).await,
@@ -269,7 +272,7 @@ pub(crate) async fn draft_disabling(
     drafting: &Client,
     account: &DirectoryObject,
     is_disabled: bool,
-) -> quorid_plans::Result {
+) -> quorid_admin::Result {
     let update = UpdateAccount {
         edits: vec![AttributeEdit::replace(
             "disabled",
@@ -285,7 +288,7 @@ pub(crate) async fn draft_disabling(
 pub(crate) async fn draft_deletion(
     drafting: &Client,
     object: &DirectoryObject,
-) -> quorid_plans::Result {
+) -> quorid_admin::Result {
     let id = object.id.uuid();
     if object.kind.is_account() {
         let request = DeleteAccount::of(AccountName::Id(id));

@@ -5,12 +5,12 @@
 //! a group or an app, it is a flag on that object.
 
 use http::StatusCode;
+use quorid_admin::authentication::requirement::{AffectedUser, Impact};
 use quorid_directory::{
     AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginRequirement, ObjectKind,
     ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter, SettingChange, access::OpenTo,
     has_second_factor, is_app,
 };
-use quorid_plans::requirement::{AffectedUser, Impact};
 use quorid_service::{Fault, Reader, ServiceError};
 
 use crate::{

@@ -1,8 +1,8 @@
 //! Web console page that gives a group a rule, after it has shown who joins and who leaves.
 
+use quorid_admin::groups::rule::Plan;
 use quorid_api::{Draft, GroupName};
 use quorid_directory::{MEMBER_RULE, ObjectId, ObjectSelector};
-use quorid_plans::rule::Plan;
 use quorid_service::ServiceError;
 
 use crate::{
@@ -58,7 +58,7 @@ async fn plan_or_apply(
     visit: &Visit,
     id: ObjectId,
     rule: &str,
-) -> quorid_plans::Result<Option<Plan>> {
+) -> quorid_admin::Result<Option<Plan>> {
     let client = visit.client();
     let rule = Some(rule).filter(|rule| !rule.is_empty());
     let plan = Plan::new(&client, GroupName::meant_by(&id.to_string()), rule).await?;

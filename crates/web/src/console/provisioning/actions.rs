@@ -1,12 +1,12 @@
 //! The forms of the pages *Provisioning*. Those that decide where data goes need the admin's
 //! confirmation.
 
+use quorid_admin::provisioning::describe_findings;
 use quorid_api::{AccountName, Client, Read};
 use quorid_directory::{
     EditAction, ObjectId, ObjectSelector, Revision,
     provisioning::{Control, Protocol},
 };
-use quorid_plans::provisioning::describe_findings;
 use quorid_service::{
     ServiceError,
     provisioning::{Error, check_secret, webhook_secret},

@@ -122,7 +122,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let stored = visit.web.site(&visit.caller).await?.value;
     let mut backups = stored.backups.clone().unwrap_or_default();
-    backups.recipients = quorid_plans::backups::recipients(&stored);
+    backups.recipients = quorid_admin::site::backups::recipients(&stored);
     let mut generate_key = backups.recipients.is_empty();
     let mut input_error = None;
     let fields = fields(visit, &mut backups, &mut generate_key, &mut input_error);

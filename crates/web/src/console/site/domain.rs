@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use http::Request;
+use quorid_admin::site::domain::StrandedUsers;
 use quorid_api::{ChangeSsoRequest, Client};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::{InvalidOidcIssuerUrl, OidcIssuerUrl};
-use quorid_plans::domain::StrandedUsers;
 use quorid_runtime::http_client;
 use quorid_service::ServiceError;
 
@@ -59,7 +59,7 @@ fn base_page() -> Page {
     Page::new(TITLE).link("Back", Url::Domain)
 }
 
-async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
+async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_admin::Result<Page> {
     let mut page = Page::new(TITLE)
         .lead("Apps and passkeys are bound to the URL at which browsers reach the servers.");
     let stranded = StrandedUsers::find(current, client).await?;
@@ -95,7 +95,7 @@ async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_plans
     ))
 }
 
-async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Result<Page> {
+async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_admin::Result<Page> {
     let mut warnings = StrandedUsers::find(url, client).await?.warnings();
     // A `url` in this server's configuration file takes precedence over the new domain, unless it
     // comes from the file's table `fallback`.
@@ -118,7 +118,7 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
 }
 
 /// Changes the domain to the form's `url`. The form without that field re-invites users instead.
-async fn submit(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
+async fn submit(visit: &Visit, current: &str, client: &Client) -> quorid_admin::Result<Page> {
     let Some(url) = visit.form.find("url") else {
         return invite(visit, current, client).await;
     };
@@ -172,7 +172,7 @@ async fn probe(visit: &Visit, current: &str, url: &str) -> Result<(), ProbeError
 }
 
 /// Resends the invitations that link to a previous domain, and re-invites locked-out users.
-async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
+async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_admin::Result<Page> {
     let stranded = StrandedUsers::find(current, client).await?;
     let mut warnings = Vec::new();
     let mut resent = 0;

@@ -9,15 +9,15 @@ use std::{
 };
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
-use quorid_plans::{
+use quorid_admin::{
     document::migration::Migration,
+    groups::members::change_members,
     import::{
         report::{Effect, GROUP, ImportResult, NO_LINE, Report as _},
         sync::{RealmPlan, Standing},
     },
-    members::change_members,
 };
+use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
 use uuid::Uuid;
 
 use super::Report;
@@ -129,7 +129,7 @@ impl Memberships {
                 };
                 let group = targets[*index].as_deref().unwrap_or_default();
                 let changed = change_members(client, group, members).await;
-                match changed.map_err(quorid_plans::Error::from) {
+                match changed.map_err(quorid_admin::Error::from) {
                     Err(error) if error.concerns_one_object() => {
                         let name = format!("{GROUP}{}", migration.group_name(*index));
                         let message = format!("members were left out: {error}");

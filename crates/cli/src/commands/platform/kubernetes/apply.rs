@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use quorid_plans::document::{difference::Difference, plan::Progress};
+use quorid_admin::document::{difference::Difference, plan::Progress};
 
 use super::api::Api;
 use crate::{
@@ -86,7 +86,7 @@ impl<P: Progress<Error = CommandFailure>> Progress for Collector<P> {
         self.printer.done(difference, None)
     }
 
-    fn failed(&mut self, app: &str, error: quorid_plans::Error) -> CommandResult {
+    fn failed(&mut self, app: &str, error: quorid_admin::Error) -> CommandResult {
         self.printer.failed(app, error)
     }
 

@@ -1,12 +1,12 @@
 //! The sections of an account's page about its logins: sign-in methods, sessions and connected
 //! apps.
 
+use quorid_admin::apps::logout;
 use quorid_api::AccountName;
 use quorid_directory::{
     AccountToken, DirectoryObject, ObjectKind, ObjectSelector, SecondFactorKind,
 };
 use quorid_languages::Language;
-use quorid_plans::logout;
 use quorid_service::{ReadConsistency, ServiceError};
 
 use crate::{

@@ -4,16 +4,16 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::{FutureExt as _, stream};
 use parking_lot::Mutex;
-use quorid_api::Client;
-use quorid_directory::{ObjectSelector, Username};
-use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts};
-use quorid_plans::{
+use quorid_admin::{
     Error, ErrorKind,
     import::{
         Import,
         report::{Effect, GROUP, ImportResult, Recorder, Rejection, Report},
     },
 };
+use quorid_api::Client;
+use quorid_directory::{ObjectSelector, Username};
+use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts};
 use quorid_service::Fault;
 
 use super::{
@@ -77,7 +77,7 @@ impl ImportJob {
         upload: UploadedImportFile,
         client: Client,
         creates_groups: bool,
-    ) -> quorid_plans::Result {
+    ) -> quorid_admin::Result {
         // The preview has kept only the file, so it is parsed again.
         let (parsed, _csv_columns) = upload
             .read_in_pool(web)
@@ -98,7 +98,7 @@ pub(super) async fn import(
     client: Client,
     creates_groups: bool,
     state: &Mutex<ImportProgress>,
-) -> quorid_plans::Result {
+) -> quorid_admin::Result {
     let import = Import {
         client,
         schema: lines.schema,
@@ -118,7 +118,7 @@ struct Tally<'a>(&'a Mutex<ImportProgress>);
 impl Report for Tally<'_> {
     type Error = Error;
 
-    fn done(&mut self, position: FilePosition, object: ImportResult) -> quorid_plans::Result {
+    fn done(&mut self, position: FilePosition, object: ImportResult) -> quorid_admin::Result {
         let mut state = self.0.lock();
         state.has_changes |= object.effect != Effect::Unchanged;
         if let Some(group) = object.name.strip_prefix(GROUP) {
@@ -144,7 +144,7 @@ impl Report for Tally<'_> {
         Ok(())
     }
 
-    fn rejected(&mut self, position: FilePosition, line: Rejection) -> quorid_plans::Result {
+    fn rejected(&mut self, position: FilePosition, line: Rejection) -> quorid_admin::Result {
         let line = RejectedImportLine::new(position.line, &line.login_name, &line.error.message);
         self.0.lock().rejected.push(line);
         Ok(())
@@ -155,7 +155,7 @@ impl Report for Tally<'_> {
         position: FilePosition,
         name: &str,
         message: String,
-    ) -> quorid_plans::Result {
+    ) -> quorid_admin::Result {
         self.warn(position, name, &message);
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
+use quorid_admin::groups::members::change_members;
 use quorid_api::{AccountName, Client, Draft, MemberChanges, MemberName};
 use quorid_directory::{
     AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits, ObjectKind,
@@ -9,7 +10,6 @@ use quorid_directory::{
 };
 use quorid_formats::{KIND, SERVICE, attributes};
 use quorid_languages::Language;
-use quorid_plans::members::change_members;
 use quorid_service::{Reader, ServiceError};
 use strum::{EnumIter, EnumString, IntoEnumIterator as _, IntoStaticStr};
 use tokio::time::Instant;
@@ -316,7 +316,7 @@ async fn draft_action(
     action: SelectionAction,
     group: Option<&DirectoryObject>,
     accounts: &[DirectoryObject],
-) -> quorid_plans::Result {
+) -> quorid_admin::Result {
     let name = |account: &DirectoryObject| AccountName::Id(account.id.uuid());
     if let Some(group) = group {
         let add = accounts.iter().map(name).map(MemberName::Account).collect();

@@ -1,0 +1,376 @@
+//! Completes the requested attributes of an app from files, presets and the directory, and compares
+//! them with the stored ones.
+//!
+//! `spec` has the requested values, and `self.account` the stored ones. A *metadata document* is an
+//! OAuth client ID metadata document, not SAML metadata.
+
+use quorid_api::{Account, Attribute, AttributeEdit};
+use quorid_directory::{
+    AttributeSyntax, DirectoryObject,
+    access::{EVERYBODY, GROUPS},
+};
+use quorid_presets::SsoAppPreset;
+
+use super::Mode;
+use crate::{
+    Change, Files, Result,
+    apps::{
+        attribute::{
+            API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS,
+            CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, OPEN_TO,
+            PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SIGNING_ALGORITHM,
+            STAFF_CLAIM, SUBJECT, WORKLOAD,
+        },
+        keys,
+        metadata::{Keys, Source},
+        spec::{CheckedSpec, claim_name, display_name, distinct, syntax_of},
+        stored::{to_service, values},
+    },
+    model::{
+        names::{Names, apply_edit},
+        requests::replace_or_clear,
+    },
+};
+
+/// Multi-valued attributes that `quorid app modify` appends to.
+const LISTS: [&str; 10] = [
+    REDIRECT_URI,
+    LOGOUT_URI,
+    API_SCOPE,
+    CALLS_API,
+    CLAIM,
+    STAFF_CLAIM,
+    GROUP_FILTER,
+    CLIENT_ALIAS,
+    CLIENT_KEY,
+    WORKLOAD,
+];
+
+/// An app's stored attributes, and how a command changes them.
+#[derive(Clone, Copy)]
+pub(super) struct StoredApp<'a> {
+    /// Has no attributes if the app is new.
+    pub(super) account: &'a Account,
+    pub(super) mode: Mode,
+}
+
+impl StoredApp<'_> {
+    /// Whether the attribute has a stored value, whatever the spec requests.
+    fn has(self, attribute: &str) -> bool {
+        !values(self.account, attribute).is_empty()
+    }
+
+    /// Whether the requested values are added to the stored ones instead of replacing them.
+    fn only_adds(self, spec: &CheckedSpec, attribute: &str) -> bool {
+        // A new SAML entity replaces the redirect URIs. Otherwise the old consumer URL would stay
+        // the default and receive the new entity's assertions.
+        let is_saml_consumer = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
+        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_saml_consumer
+    }
+
+    /// Values that an attribute has after the command.
+    pub(super) fn after(self, spec: &CheckedSpec, attribute: &str) -> Vec<String> {
+        let stored = values(self.account, attribute);
+        match spec.requested(attribute) {
+            Some(requested) if self.only_adds(spec, attribute) => {
+                distinct([stored, requested].concat())
+            }
+            Some(requested) => requested.to_vec(),
+            None => stored.to_vec(),
+        }
+    }
+
+    /// Adds the client keys, and what the metadata document says.
+    pub(super) async fn load(self, spec: &mut CheckedSpec, files: &dyn Files) -> Result {
+        if let Some(paths) = &spec.key_files {
+            let keys: Vec<_> = paths
+                .iter()
+                .map(|path| keys::read(path, files))
+                .collect::<Result<_, _>>()?;
+            spec.set(CLIENT_KEY, distinct(keys.concat()));
+        }
+        if let Some(source) = spec.document.clone() {
+            self.load_document(spec, &source, files).await?;
+            // A client with a metadata document is public unless it has keys.
+            let has_key = self.has_key(spec);
+            spec.set_default(PUBLIC_CLIENT, (!has_key).then_some("true"));
+        }
+        Ok(())
+    }
+
+    /// Whether the app has client keys after the command, stored or published at a URL.
+    fn has_key(self, spec: &CheckedSpec) -> bool {
+        !self.after(spec, CLIENT_KEY).is_empty()
+            || !self.after(spec, CLIENT_KEYS_ADDRESS).is_empty()
+    }
+
+    /// Copies the keys, redirect URIs and name from a metadata document into the spec.
+    async fn load_document(
+        self,
+        spec: &mut CheckedSpec,
+        source: &Source,
+        files: &dyn Files,
+    ) -> Result {
+        // A configuration file is applied repeatedly, often unattended, and must not pick up what
+        // the document's owner adds later.
+        // So the document is not fetched again once its redirect URIs are stored.
+        let is_copied =
+            self.has(REDIRECT_URI) && values(self.account, CLIENT_ALIAS).contains(&source.url);
+        if is_copied && source.file.is_none() && self.mode != Mode::Add {
+            return Ok(());
+        }
+        let document = source.read(self.has_key(spec), files).await?;
+        if let Some(keys) = document.keys {
+            self.copy_keys(spec, keys);
+        }
+        spec.set(REDIRECT_URI, document.redirect_uris);
+        if let (Some(name), None) = (document.name, spec.requested(APP_NAME)) {
+            let name = display_name(&name).map_err(|error| error.hint("--display-name TEXT"))?;
+            spec.set(APP_NAME, vec![name]);
+        }
+        Ok(())
+    }
+
+    /// Copies the keys of a metadata document, unless the app has keys: an admin may have chosen
+    /// those.
+    fn copy_keys(self, spec: &mut CheckedSpec, keys: Keys) {
+        let (attribute, offered) = match keys {
+            Keys::Listed(keys) => (CLIENT_KEY, distinct(keys)),
+            Keys::Published(address) => (CLIENT_KEYS_ADDRESS, vec![address]),
+        };
+        let kept = self.after(spec, attribute);
+        if !self.has_key(spec) {
+            spec.set(attribute, offered);
+        } else if offered.len() != kept.len() || offered.iter().any(|key| !kept.contains(key)) {
+            let name = &spec.name;
+            spec.warnings.push(format!(
+                "`{name}` keeps its keys, although they differ from those in its metadata document; to replace \
+                 them, run `quorid modify {name} --clear client_key --clear client_keys_address` and then this \
+                 command again"
+            ));
+        }
+    }
+
+    /// Adds the values that the request implies: the defaults of its preset, the stored mappings
+    /// that it keeps, and the defaults that follow from its groups, SAML metadata or API URL.
+    pub(super) fn add_defaults(self, spec: &mut CheckedSpec) {
+        self.add_preset_defaults(spec);
+        if self.mode == Mode::Add {
+            self.keep_other_mappings(spec, SAML_ATTRIBUTE);
+            self.keep_other_mappings(spec, MAPPED_CLAIM);
+        }
+        // Assigning groups to an app that is open to everyone restricts it to those groups.
+        if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
+            spec.set_default(OPEN_TO, Some(GROUPS));
+        }
+        // Only for a new app: one that is in use identifies its users by their current subjects.
+        if let Some(metadata) = &spec.saml.metadata
+            && metadata.needs_email
+            && !self.has(REDIRECT_URI)
+        {
+            spec.set_default(SUBJECT, Some("mail"));
+        }
+        // A new API defaults to ES256, unless it is also an app: the same algorithm then signs its
+        // ID tokens, and some apps verify only RS256.
+        let is_new_api = spec.requested(API_ADDRESS).is_some() && !self.has(API_ADDRESS);
+        if is_new_api && self.after(spec, REDIRECT_URI).is_empty() && !self.has(SIGNING_ALGORITHM) {
+            spec.set_default(SIGNING_ALGORITHM, Some("ES256"));
+        }
+    }
+
+    fn add_preset_defaults(self, spec: &mut CheckedSpec) {
+        for (attribute, template) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
+            let expand = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
+            // A value that came from the preset follows the app's URL when that changes.
+            let mut old_urls = values(self.account, APP_ADDRESS).iter();
+            let is_default = old_urls.any(|url| values(self.account, attribute) == [expand(url)]);
+            // An app with a redirect URI may be in use and rely on its current token and session
+            // lifetimes, so the only missing default that it gets is the name.
+            let is_missing =
+                !self.has(attribute) && (attribute == APP_NAME || !self.has(REDIRECT_URI));
+            if is_default || is_missing {
+                spec.set_default(attribute, Some(&expand(&spec.url)));
+            }
+        }
+        if let Some(preset) = spec.saml.preset
+            && !self.has(APP_NAME)
+        {
+            spec.set_default(APP_NAME, Some(preset.title));
+        }
+    }
+
+    /// Adds the stored `NAME=VALUE` pairs to the requested ones, except where a name is requested.
+    fn keep_other_mappings(self, spec: &mut CheckedSpec, attribute: &'static str) {
+        if let Some(requested) = spec.requested(attribute) {
+            let names: Vec<_> = requested.iter().map(|pair| claim_name(pair)).collect();
+            let stored = values(self.account, attribute).iter();
+            let kept = stored.filter(|pair| !names.contains(&claim_name(pair)));
+            spec.set(attribute, kept.chain(requested).cloned().collect());
+        }
+    }
+
+    /// The service account after the command.
+    pub(super) fn service_after(self, spec: &CheckedSpec, names: &Names) -> DirectoryObject {
+        let mut account = self.account.clone();
+        let mut set = |name: &str, values| {
+            account
+                .attributes
+                .retain(|attribute| attribute.name != name);
+            account.attributes.push(Attribute {
+                name: name.to_owned(),
+                values,
+            });
+        };
+        // A file may also give the keys in the entry's table `attributes`.
+        if let Some(keys) = spec.additional.get(names.actual(CLIENT_KEY)) {
+            set(CLIENT_KEY, keys.texts());
+        }
+        for (name, _) in &spec.attributes {
+            set(name, self.after(spec, name));
+        }
+        to_service(&account)
+    }
+
+    /// Edits that give the account the requested values.
+    pub(super) fn edits(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
+        let mut edits = self.claim_removals(spec);
+        for (name, requested) in &spec.attributes {
+            let current = values(self.account, name);
+            let missing = requested.iter().filter(|value| !current.contains(value));
+            let missing: Vec<_> = missing.cloned().collect();
+            // The first alias is the client id that is shown for the app's configuration.
+            let is_same = missing.is_empty()
+                && requested.len() == current.len()
+                && (*name != CLIENT_ALIAS || requested.first() == current.first());
+            // A spec turns a flag off by clearing it, so a stored `false` needs no edit.
+            let stays_false = requested.is_empty()
+                && current == ["false"]
+                && syntax_of(name) == AttributeSyntax::Flag;
+            if stays_false {
+                continue;
+            }
+            if self.only_adds(spec, name) {
+                if !missing.is_empty() {
+                    edits.push(AttributeEdit::add(name, missing));
+                }
+            } else if !is_same {
+                edits.push(replace_or_clear(name, requested.clone()));
+            }
+        }
+        edits
+    }
+
+    /// The old and new values of each attribute that these edits change.
+    pub(super) fn changes(self, edits: &[AttributeEdit]) -> Vec<Change> {
+        let names = distinct(edits.iter().map(|edit| edit.attribute.clone()).collect());
+        let change = |name: &String| {
+            let before = values(self.account, name);
+            let mut after = before.to_vec();
+            for edit in edits.iter().filter(|edit| edit.attribute == *name) {
+                apply_edit(&mut after, edit);
+            }
+            Change::between(name, before, &after)
+        };
+        names.iter().map(change).collect()
+    }
+
+    /// Edits that remove each stored `NAME=ATTRIBUTE` whose name the request maps to another
+    /// attribute, or moves between `claim` and `staff_claim`.
+    fn claim_removals(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
+        let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
+        let names: Vec<_> = claims.map(|claim| claim_name(claim)).collect();
+        let mut edits = Vec::new();
+        for attribute in [CLAIM, STAFF_CLAIM] {
+            // A list that is replaced as a whole needs no separate removal.
+            let keeps_stored =
+                self.only_adds(spec, attribute) || spec.requested(attribute).is_none();
+            let mut outdated = values(self.account, attribute).to_vec();
+            outdated.retain(|claim| {
+                names.contains(&claim_name(claim)) && !spec.values(attribute).contains(claim)
+            });
+            if keeps_stored && !outdated.is_empty() {
+                edits.push(AttributeEdit::remove(attribute, outdated));
+            }
+        }
+        edits
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        apps::spec::{AppSpec, Flags},
+        files::NoFiles,
+    };
+
+    fn account(attributes: &[(&str, &[&str])]) -> Account {
+        let attributes = attributes.iter().map(|(name, values)| Attribute {
+            name: (*name).to_owned(),
+            values: values.iter().map(|value| (*value).to_owned()).collect(),
+        });
+        Account {
+            attributes: attributes.collect(),
+            ..Account::default()
+        }
+    }
+
+    fn edits(spec: &AppSpec, account: &Account, mode: Mode) -> Vec<AttributeEdit> {
+        StoredApp { account, mode }.edits(&spec.clone().check(&NoFiles).expect("valid"))
+    }
+
+    #[test]
+    fn only_what_differs_is_changed() {
+        let account = account(&[
+            (
+                REDIRECT_URI,
+                &["https://a.example/old", "https://a.example/new"],
+            ),
+            (PUBLIC_CLIENT, &["true"]),
+            (APP_NAME, &["Wiki"]),
+        ]);
+        let spec = AppSpec {
+            name: "wiki".to_owned(),
+            redirect_uris: vec!["https://a.example/new".to_owned()],
+            flags: Flags::from_iter([
+                (quorid_directory::PUBLIC_CLIENT, false),
+                (quorid_directory::ASKS_CONSENT, false),
+            ]),
+            display_name: Some("Our wiki".to_owned()),
+            ..AppSpec::default()
+        };
+        let rest = [
+            AttributeEdit::replace(APP_NAME, ["Our wiki".to_owned()]),
+            AttributeEdit::clear(PUBLIC_CLIENT),
+        ];
+        assert_eq!(edits(&spec, &account, Mode::Add), rest);
+        let uris = AttributeEdit::replace(REDIRECT_URI, ["https://a.example/new".to_owned()]);
+        let expected = [vec![uris], rest.to_vec()].concat();
+        assert_eq!(edits(&spec, &account, Mode::Replace), expected);
+    }
+
+    #[test]
+    fn a_claim_replaces_the_stored_one_of_its_name() {
+        let account = account(&[
+            (CLAIM, &["dept=title", "lang=locale"]),
+            (STAFF_CLAIM, &["no=employee_number"]),
+        ]);
+        let new = ["dept=department", "no=phone"].map(str::to_owned);
+        let spec = AppSpec {
+            name: "wiki".to_owned(),
+            claims: Some(new.to_vec()),
+            ..AppSpec::default()
+        };
+        let moved = AttributeEdit::remove(STAFF_CLAIM, ["no=employee_number".to_owned()]);
+        let added = [
+            AttributeEdit::remove(CLAIM, ["dept=title".to_owned()]),
+            moved.clone(),
+            AttributeEdit::add(CLAIM, new.clone()),
+        ];
+        assert_eq!(edits(&spec, &account, Mode::Add), added);
+        assert_eq!(
+            edits(&spec, &account, Mode::Replace),
+            [moved, AttributeEdit::replace(CLAIM, new)]
+        );
+    }
+}

@@ -1,0 +1,7 @@
+//! Tokens, sessions, MFA methods and login requirements.
+
+mod factor_calls;
+mod import_calls;
+mod login_calls;
+pub mod requirement;
+mod token_calls;

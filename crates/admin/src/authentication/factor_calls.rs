@@ -1,0 +1,43 @@
+//! gRPC service `quorid.v1.Factors`: lists and resets the MFA methods of an account.
+
+use quorid_api::proto::{
+    ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse,
+};
+
+use crate::{
+    call::{Call, CallResult},
+    convert,
+};
+
+impl Call<'_> {
+    pub(crate) async fn list_factors(
+        self,
+        request: ListFactorsRequest,
+    ) -> CallResult<ListFactorsResponse> {
+        let account = convert::account_name(&request.account)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let listed = service.factors().list(self.caller, &account, consistency);
+        Ok(listed
+            .await?
+            .map(|listed| convert::factor_list(listed, self.frontend.issuer().as_deref())))
+    }
+
+    pub(crate) async fn reset_factors(
+        self,
+        request: ResetFactorsRequest,
+    ) -> CallResult<ResetFactorsResponse> {
+        let account = convert::account_name(&request.account)?;
+        let id = convert::request_id(&request.request_id)?;
+        let (reset, email) = if request.reinvite {
+            self.frontend
+                .reset_factors_to_reinvite(self.caller, account, id)
+                .await?
+        } else {
+            self.frontend
+                .reset_factors(self.caller, account, id)
+                .await?
+        };
+        Ok(reset.map(|reset| convert::factor_reset(reset, email)))
+    }
+}

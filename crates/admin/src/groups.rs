@@ -1,0 +1,6 @@
+//! Groups, with their members, rules and access requests.
+
+mod calls;
+pub mod members;
+mod request_calls;
+pub mod rule;

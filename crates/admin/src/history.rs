@@ -1,0 +1,4 @@
+//! The change history and deleted objects.
+
+pub mod calls;
+mod deleted_calls;

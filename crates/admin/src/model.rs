@@ -1,0 +1,9 @@
+//! Objects, attributes and the schema, which all features share.
+
+mod calls;
+pub mod entry;
+pub(crate) mod level;
+pub mod names;
+pub(crate) mod requests;
+pub mod schema;
+mod validate;

@@ -1,0 +1,173 @@
+//! Adds a provisioning target to an app.
+//!
+//! A *target* is a SCIM server or a webhook endpoint to which changes are sent. The API calls it a
+//! `Receiver`.
+
+mod calls;
+mod options;
+
+use quorid_api::{
+    AccountName, AttributeEdit, Client, Error as ApiError, Read, Reason, Receiver,
+    proto::{TestReceiverResponse, control_receiver_request::Control},
+};
+use quorid_directory::{AttributeSyntax, provisioning::Protocol};
+use quorid_service::provisioning::{State, check_secret, normalize_header};
+
+pub use self::options::ScimOptions;
+use crate::{
+    Error, Result,
+    model::{
+        names::Names,
+        requests::{account_update, new_service, replace_or_clear},
+    },
+};
+
+/// Maximum number of users that a warning names.
+const NAMED_MAX: usize = 10;
+
+/// Requested properties of a new target.
+#[derive(Debug)]
+pub struct TargetSpec {
+    /// Name or id of its app, which is a service account. For a webhook, a missing app is created.
+    pub app: String,
+    /// How changes are sent.
+    pub protocol: Protocol,
+    /// Base URL of the SCIM server, or URL of the webhook.
+    pub address: String,
+    /// Only for SCIM.
+    pub scim: ScimOptions,
+    /// Whether nothing is sent before an admin resumes it.
+    pub paused: bool,
+}
+
+impl TargetSpec {
+    /// Checks the address. `what` names it in the message.
+    pub fn checked_address(&self, what: &str) -> Result<String> {
+        let address = AttributeSyntax::WebAddress.parse(&self.address);
+        let address = address.map_err(|why| Error::invalid(format!("{what}: {why}")))?;
+        Ok(address.to_string())
+    }
+
+    /// Adds the target. `secret` is the SCIM token or the webhook's secret. `header` is for
+    /// webhooks, and may be empty. Nothing is sent before the secret is set, which is the last
+    /// step.
+    pub async fn add(&self, secret: &str, header: &str, client: &Client) -> Result<Receiver> {
+        let protocol = self.protocol;
+        let address = self.checked_address("address")?;
+        check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
+        let header = normalize_header(header).map_err(|why| Error::invalid(why.to_string()))?;
+        let options = self.scim.attributes()?;
+        if client.sso().await?.issuer.is_empty() {
+            let why = "SCIM target and webhook secrets are encrypted with the single sign-on keys, but single \
+                sign-on is not set up";
+            return Err(Error::invalid(why).hint("quorid sso init --help"));
+        }
+        self.prepare_app(client).await?;
+        let app = self.app_account();
+        let names = Names::read(client, Read::Stale).await?;
+        let address_attribute = names.by_number(protocol.url_attribute());
+        let mut edits = vec![AttributeEdit::replace(address_attribute, [address])];
+        if protocol == Protocol::Scim {
+            for (number, values) in options {
+                edits.push(replace_or_clear(names.by_number(number), values));
+            }
+        }
+        let change = account_update(app.clone(), edits);
+        client.update_account(change).await?;
+        let send = |control| client.control_receiver(&app, protocol.as_str(), control);
+        if self.paused {
+            send(Control::Pause(())).await?;
+        }
+        if !header.is_empty() {
+            send(Control::Header(header.to_string())).await?;
+        }
+        Ok(send(Control::Secret(secret.to_owned())).await?)
+    }
+
+    /// Parses `app` as an id if it is a UUID, and otherwise as a name.
+    fn app_account(&self) -> AccountName {
+        AccountName::meant_by(&self.app)
+    }
+
+    /// Rejects an app that already has a target for this protocol. For a webhook, creates the app
+    /// if it is missing.
+    async fn prepare_app(&self, client: &Client) -> Result {
+        let Self { app, protocol, .. } = self;
+        // A target without a secret does not count: an earlier `add` ended before its last step,
+        // and this one completes it.
+        let is_complete = |target: &Receiver| {
+            target.protocol == protocol.as_str() && target.state != State::NoSecret.as_str()
+        };
+        match client.receivers(Some(&self.app_account())).await {
+            Ok(targets) if targets.iter().any(is_complete) => Err(Error::invalid(format!(
+                "{app} already has a {protocol} endpoint"
+            ))
+            .hint(format!("quorid provisioning secret {app}"))
+            .hint(format!("quorid modify {app} --set {protocol}_address=URL"))),
+            Ok(_) => Ok(()),
+            // Create a missing app only for a webhook. A new app has no access restrictions, so
+            // with SCIM a typo in its name would provision every user.
+            Err(ApiError::Rejected(why))
+                if why.reason == Reason::AccountNotFound && *protocol == Protocol::Webhook =>
+            {
+                client.create_account(new_service(app, Vec::new())).await?;
+                Ok(())
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Tests the added target if it uses SCIM, and returns what the admin should know.
+    pub async fn warnings(&self, client: &Client) -> Result<Vec<String>> {
+        let mut warnings = Vec::new();
+        let app = self.app_account();
+        if self.protocol == Protocol::Scim {
+            let findings = client
+                .examine_receiver(&app, self.protocol.as_str())
+                .await?;
+            if !findings.error.is_empty() {
+                warnings.push(format!(
+                    "the endpoint was added, but its test failed: {}",
+                    findings.error
+                ));
+            }
+            if !self.scim.adopt {
+                warnings.extend(existing_users(&findings));
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+/// Formats the findings of a successful target test for the admin.
+#[must_use]
+pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
+    let missing = findings
+        .lacks
+        .iter()
+        .map(|feature| format!("it is missing {}: {}", feature.name, feature.fallback));
+    let advice = findings.advice.iter().cloned();
+    missing
+        .chain(advice)
+        .chain(existing_users(findings))
+        .collect()
+}
+
+/// The warning about accounts in the app that Quorid did not create. `None` if there are none.
+fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
+    let names = &findings.existing;
+    if names.is_empty() {
+        return None;
+    }
+    let count = if findings.read_all {
+        names.len().to_string()
+    } else {
+        format!("at least {}", names.len())
+    };
+    let named = names[..names.len().min(NAMED_MAX)].join(", ");
+    let ellipsis = if names.len() > NAMED_MAX { ", ..." } else { "" };
+    Some(format!(
+        "users whose account in the app was not created by Quorid: {count} \
+        ({named}{ellipsis}); Quorid takes over these accounts only if scim_adopts is set"
+    ))
+}

@@ -1,0 +1,68 @@
+//! gRPC interface: the services of the package `quorid.v1`, the standard health service, and server
+//! reflection.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod call_middleware;
+mod dispatch;
+mod health;
+mod local;
+mod requests;
+
+use std::sync::Arc;
+
+use axum::{middleware, response::IntoResponse as _, routing::any};
+use quorid_frontend::{
+    Frontend,
+    methods::{API_SERVICES, DESCRIPTORS},
+};
+use tonic::service::Routes;
+use tonic_reflection::server as reflection;
+
+pub use self::local::local_client;
+
+/// Creates the router for all gRPC services, with the middleware for their calls.
+pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
+    let reflection_builder = || {
+        DESCRIPTORS.into_iter().fold(
+            reflection::Builder::configure(),
+            reflection::Builder::register_encoded_file_descriptor_set,
+        )
+    };
+    let built = "the descriptors were made by the build";
+    let mut router = Routes::new(health::service(frontend))
+        .add_service(reflection_builder().build_v1().expect(built))
+        .add_service(reflection_builder().build_v1alpha().expect(built))
+        .into_axum_router();
+    for service in API_SERVICES.iter() {
+        let methods = any(dispatch::dispatch).with_state(Arc::clone(frontend));
+        router = router.route(&format!("/{service}/{{*method}}"), methods);
+    }
+    router
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(frontend),
+            call_middleware::wrap,
+        ))
+        .route_layer(middleware::from_fn(reject_other_protocols))
+}
+
+/// Whether a request has a content type of gRPC.
+#[must_use]
+pub fn is_grpc(headers: &http::HeaderMap) -> bool {
+    let kind = headers.get(http::header::CONTENT_TYPE);
+    kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+}
+
+/// Rejects requests that are not gRPC. A gRPC error has HTTP status 200, which any other client
+/// would mistake for success.
+async fn reject_other_protocols(
+    request: axum::extract::Request,
+    next: middleware::Next,
+) -> axum::response::Response {
+    if is_grpc(request.headers()) {
+        return next.run(request).await;
+    }
+    let text = "nothing was done: this is a gRPC method, which needs the content type \
+        application/grpc\n";
+    (http::StatusCode::UNSUPPORTED_MEDIA_TYPE, text).into_response()
+}
