@@ -1,6 +1,9 @@
 //! A call of the API, whichever transport it came through.
 
+use std::sync::Arc;
+
 use futures_util::stream::BoxStream;
+use quorid_api::Client;
 use quorid_directory::{Revision, Schema};
 use quorid_frontend::{Frontend, caller_of};
 use quorid_service::{
@@ -26,7 +29,7 @@ pub type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 /// folder of its feature, with the name that it has in `quorid_api::unary_methods!`.
 #[derive(Clone, Copy)]
 pub struct Call<'a> {
-    pub(crate) frontend: &'a Frontend,
+    pub(crate) frontend: &'a Arc<Frontend>,
     pub(crate) service: &'a DirectoryService,
     pub(crate) caller: &'a Caller,
 }
@@ -34,11 +37,21 @@ pub struct Call<'a> {
 impl<'a> Call<'a> {
     /// Prepares the calls of one client.
     #[must_use]
-    pub fn new(frontend: &'a Frontend, caller: &'a Caller) -> Self {
+    pub fn new(frontend: &'a Arc<Frontend>, caller: &'a Caller) -> Self {
         Self {
             frontend,
             service: &frontend.service,
             caller,
+        }
+    }
+
+    /// Returns a client for the plans of this call. In a dry run, it changes nothing.
+    pub(crate) fn client(self) -> Client {
+        let client = crate::client(self.frontend, self.caller.clone());
+        if self.caller.dry_run {
+            client.dry_run()
+        } else {
+            client
         }
     }
 
@@ -68,12 +81,8 @@ impl<'a> Call<'a> {
     }
 }
 
-/// Identifies the client of a gRPC call by its certificate and its `authorization` header. The call
-/// of a local client already has its `Caller` in the request's extensions.
+/// Identifies the client of a gRPC call by its certificate and its `authorization` header.
 pub fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
-    if let Some(local) = request.extensions().get::<Caller>() {
-        return Ok(local.clone());
-    }
     caller_of(
         request.metadata().as_ref(),
         request.extensions(),

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use quorid_api::proto::PropertyChange;
 use serde::Serialize;
 
 /// Maximum number of old or new values to display.
@@ -36,6 +37,12 @@ impl Change {
     /// A change whose values are not shown.
     pub(crate) fn without_values(name: &str) -> Self {
         Self::between(name, &[], &[])
+    }
+}
+
+impl From<Change> for PropertyChange {
+    fn from(Change { name, old, new }: Change) -> Self {
+        Self { name, old, new }
     }
 }
 

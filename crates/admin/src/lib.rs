@@ -25,6 +25,7 @@ pub mod fuzzing;
 pub mod groups;
 pub mod history;
 pub mod import;
+mod local;
 pub mod methods;
 pub mod model;
 pub mod providers;
@@ -39,4 +40,5 @@ pub use self::{
     convert::change as change_message,
     error::{Error, ErrorKind, Result},
     files::Files,
+    local::client,
 };

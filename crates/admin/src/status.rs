@@ -20,7 +20,7 @@ use quorid_service::{
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
-use crate::call::note_revision;
+use crate::{Error, ErrorKind, call::note_revision};
 
 /// Domain of all gRPC error reasons, for the field `domain` of `google.rpc.ErrorInfo`.
 pub const DOMAIN: &str = "quorid";
@@ -167,6 +167,48 @@ impl From<CallError> for Status {
 impl From<RequestError> for CallError {
     fn from(error: RequestError) -> Self {
         Self(error.into())
+    }
+}
+
+impl From<quorid_api::Error> for CallError {
+    fn from(error: quorid_api::Error) -> Self {
+        Error::from(error).into()
+    }
+}
+
+/// Leaves out the hints, which are in terms of the command line.
+impl From<Error> for CallError {
+    fn from(error: Error) -> Self {
+        let info = match error.kind {
+            ErrorKind::Invalid
+            | ErrorKind::Input
+            | ErrorKind::InvalidLine
+            | ErrorKind::KindDiffers
+            | ErrorKind::Truncated
+            | ErrorKind::Unreadable
+            | ErrorKind::Unreachable
+            | ErrorKind::PartlyDone => info(Code::InvalidArgument, Reason::InvalidValue),
+            ErrorKind::NotFound(reason) => info(Code::NotFound, reason),
+            ErrorKind::NoProvider => info(Code::NotFound, Reason::AccountNotFound),
+            ErrorKind::Refused(reason) => info(Code::FailedPrecondition, reason),
+            ErrorKind::Fault => return Self(Status::internal(error.message)),
+            ErrorKind::Request(cause) => match *cause {
+                quorid_api::Error::Rejected(rejected) => {
+                    let fields = rejected.metadata.into_iter();
+                    fields.fold(
+                        info(rejected.code, rejected.reason),
+                        |info, (key, value)| info.with(&key, value),
+                    )
+                }
+                // Earlier steps of the plan may have been executed.
+                quorid_api::Error::Unavailable(_)
+                | quorid_api::Error::Tls(_)
+                | quorid_api::Error::InvalidServer(_) => {
+                    info(Code::Unavailable, Reason::OutcomeUnknown)
+                }
+            },
+        };
+        Self(info.status(error.message))
     }
 }
 

@@ -4,8 +4,6 @@ mod methods;
 
 use std::{env, error::Error, fs, path::PathBuf};
 
-use prost::Message as _;
-
 /// Messages that implement `Serialize` with the feature `json`, so that the command line can print
 /// them directly.
 const PRINTED: &[&str] = &[
@@ -52,35 +50,23 @@ const EXCEPTIONS: [(&str, &str); 7] = [
 #[expect(clippy::print_stdout, reason = "Cargo reads instructions from it")]
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
-    let files = protox::compile(
-        [
-            "quorid/v1/account_invitations.proto",
-            "quorid/v1/accounts.proto",
-            "quorid/v1/certificates.proto",
-            "quorid/v1/changes.proto",
-            "quorid/v1/cluster.proto",
-            "quorid/v1/deleted.proto",
-            "quorid/v1/deliveries.proto",
-            "quorid/v1/doctor.proto",
-            "quorid/v1/factors.proto",
-            "quorid/v1/groups.proto",
-            "quorid/v1/imports.proto",
-            "quorid/v1/invitations.proto",
-            "quorid/v1/logins.proto",
-            "quorid/v1/mail.proto",
-            "quorid/v1/providers.proto",
-            "quorid/v1/requests.proto",
-            "quorid/v1/schema.proto",
-            "quorid/v1/site.proto",
-            "quorid/v1/sources.proto",
-            "quorid/v1/sso.proto",
-            "quorid/v1/tokens.proto",
-            "quorid/v1/reports.proto",
-        ],
-        ["proto"],
-    )?;
+    let mut paths = Vec::new();
+    for entry in fs::read_dir("proto/quorid/v1")? {
+        paths.push(entry?.path());
+    }
+    paths.sort();
+    let mut compiler = protox::Compiler::new(["proto"])?;
+    compiler
+        .include_imports(true)
+        .include_source_info(true)
+        .open_files(paths)?;
+    let files = compiler.file_descriptor_set();
     let out = PathBuf::from(env::var("OUT_DIR")?);
-    fs::write(out.join("descriptors.bin"), files.encode_to_vec())?;
+    // Unlike `files`, the encoded form has the options of `json.proto`.
+    fs::write(
+        out.join("descriptors.bin"),
+        compiler.encode_file_descriptor_set(),
+    )?;
     fs::write(out.join("methods.rs"), methods::table(&files))?;
     let json = |attribute: &str| format!(r#"#[cfg_attr(feature = "json", {attribute})]"#);
     let mut builder = tonic_prost_build::configure();

@@ -24,7 +24,8 @@ use uuid::Uuid;
 
 use crate::{
     AccountName, ClientConfig, Credentials, DeleteAccount, Endpoint, Error, InvalidServer,
-    NewAccount, Password, PasswordChange, Read, Reason, Rejected, TcpConnector, UpdateAccount,
+    LocalServer, NewAccount, Password, PasswordChange, Read, Reason, Rejected, TcpConnector,
+    UpdateAccount,
     apps::reports::Draft,
     proto::{
         Account, AccountKinds, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest,
@@ -73,6 +74,29 @@ impl Client {
     /// Creates a client. The client connects to a server at the first call, which must be made in a
     /// tokio runtime.
     pub fn new(config: ClientConfig) -> Result<Self, Error> {
+        Self::with_local_server(config, None)
+    }
+
+    /// Creates a client for a server's calls to itself. They are retried as any others, for example
+    /// during an election.
+    #[doc(hidden)]
+    pub fn local(server: Arc<dyn LocalServer>) -> Self {
+        // Long enough for an election, and shorter than the time limit of a browser's request.
+        const DEADLINE: Duration = Duration::from_secs(20);
+        let config = ClientConfig {
+            any_server: true,
+            deadline: DEADLINE,
+            // No connection can break, so a slow response only means that the server is busy.
+            attempt_timeout: DEADLINE,
+            ..ClientConfig::new(["this-server:1"])
+        };
+        Self::with_local_server(config, Some(server)).expect("the address is valid")
+    }
+
+    fn with_local_server(
+        config: ClientConfig,
+        local: Option<Arc<dyn LocalServer>>,
+    ) -> Result<Self, Error> {
         if config.servers.is_empty() {
             return Err(Error::InvalidServer(InvalidServer {
                 address: String::new(),
@@ -97,6 +121,7 @@ impl Client {
                 caller: RetryingRpcSender {
                     finder: Arc::new(LeaderFinder::new(seeds, dialer)),
                     on_delay: config.on_delay,
+                    local,
                 },
                 attempt_timeout: config.attempt_timeout,
                 any_server: config.any_server,
@@ -593,6 +618,9 @@ impl ApiClientInner {
     /// Starts the task that watches for elections, if it does not run yet. The task ends when the
     /// last clone of the client is dropped.
     pub(crate) fn watch(&self) {
+        if self.caller.local.is_some() {
+            return;
+        }
         self.watch.get_or_init(|| {
             let watch = watch_elections(self.caller.finder.clone(), self.attempt_timeout);
             tokio::spawn(watch).abort_handle()

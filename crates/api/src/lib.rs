@@ -97,13 +97,13 @@ pub use reason::Reason;
 pub use site::backup::Backup;
 pub use tls::{ClientTls, ClientTlsFiles, TlsError};
 pub use tonic::Code;
-#[doc(hidden)]
-pub use transport::encoded;
 pub use transport::{
     connect::{BoxedIo, Connector, Io, TcpConnector, connect_tcp, race_addresses},
     endpoint::Endpoint,
     rpc::SHORT_PAGE,
 };
+#[doc(hidden)]
+pub use transport::{encoded, local::LocalServer};
 
 /// Messages and services generated from the protobuf files in `proto/quorid/v1`.
 #[allow(

@@ -9,6 +9,7 @@ pub(crate) mod endpoint;
 pub(crate) mod error_details;
 pub(crate) mod failure;
 pub(crate) mod leader;
+pub(crate) mod local;
 pub(crate) mod ping_timer;
 pub(crate) mod request_id;
 pub(crate) mod request_stream;

@@ -78,7 +78,7 @@ fn server<C: Codec>(codec: C, path: &str) -> Grpc<C> {
 }
 
 async fn call_unary(
-    frontend: &Frontend,
+    frontend: &Arc<Frontend>,
     path: &str,
     method: UnaryMethod,
     request: tonic::Request<Bytes>,

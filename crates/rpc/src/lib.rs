@@ -6,7 +6,6 @@
 mod call_middleware;
 mod dispatch;
 mod health;
-mod local;
 mod requests;
 
 use std::sync::Arc;
@@ -18,8 +17,6 @@ use quorid_frontend::{
 };
 use tonic::service::Routes;
 use tonic_reflection::server as reflection;
-
-pub use self::local::local_client;
 
 /// Creates the router for all gRPC services, with the middleware for their calls.
 pub fn router(frontend: &Arc<Frontend>) -> axum::Router {

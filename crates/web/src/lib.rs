@@ -12,12 +12,10 @@ mod url;
 use std::{ops::Deref, sync::Arc};
 
 use axum::Router;
-use quorid_api::Client;
 use quorid_directory::ObjectId;
 use quorid_frontend::Frontend;
 use quorid_languages::Language;
 use quorid_net::ports::LineLimit;
-use quorid_service::Caller;
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub use self::console::fuzzing;
@@ -31,14 +29,9 @@ pub struct SsoSettings {
     pub stale_reads: bool,
 }
 
-/// Creates a client of this server's API that has the permissions of a caller.
-pub type LocalClient = Box<dyn Fn(Caller) -> Client + Send + Sync>;
-
 /// State of the web interface, on top of what all interfaces share.
 pub struct Web {
     frontend: Arc<Frontend>,
-    /// Target of the plans that the console executes.
-    local_client: LocalClient,
     /// Whether the web console is enabled.
     console: bool,
     /// Settings of the endpoints for single sign-on.
@@ -60,14 +53,12 @@ impl Web {
     #[must_use]
     pub fn new(
         frontend: Arc<Frontend>,
-        local_client: LocalClient,
         console: bool,
         sso: SsoSettings,
         default_language: Language,
     ) -> Self {
         Self {
             frontend,
-            local_client,
             console,
             sso,
             default_language,

@@ -9,8 +9,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::transport::{
-    connection::Http2Connection,
-    rpc::{AnyRequest, PendingReply, WriteRequest},
+    rpc::{AnyRequest, Channel, PendingReply, WriteRequest},
     session::RevisionsSeenByClient,
 };
 
@@ -42,13 +41,13 @@ impl<R: WriteRequest> AnyRequest for WithLateId<'_, R> {
         self.id.get().is_none() && !self.session.is_fresh()
     }
 
-    fn send(&self, connection: Http2Connection, until: Instant) -> PendingReply {
+    fn send(&self, channel: Channel, until: Instant) -> PendingReply {
         let id = self
             .id
             .get_or_init(|| new_request_id(self.session.revision()));
         let mut request = self.request.clone();
         *request.request_id() = id.to_string();
-        request.send_to(connection, until)
+        request.send_to(channel, until)
     }
 }
 

@@ -21,7 +21,7 @@ use tokio::{
 };
 
 use crate::{
-    Error, FailedTry, Obstacle, Reason, Rejected, TlsError, Unavailable,
+    Error, FailedTry, LocalServer, Obstacle, Reason, Rejected, TlsError, Unavailable,
     config::OnDelay,
     proto::GetClusterRequest,
     transport::{
@@ -29,7 +29,7 @@ use crate::{
         backoff::RetryBackoff,
         failure::{CallTryFailure, InconclusiveCallFailure, leader_in},
         leader::{LastKnownLeaderAndTerm, LeaderFinder},
-        rpc::{AnyAnswer, AnyRequest},
+        rpc::{AnyAnswer, AnyRequest, Channel},
         server::ServerConnectionPool,
         session::RevisionsSeenByClient,
     },
@@ -113,6 +113,8 @@ enum NextTry {
 pub(crate) struct RetryingRpcSender {
     pub(crate) finder: Arc<LeaderFinder>,
     pub(crate) on_delay: Option<OnDelay>,
+    /// If set, this server gets every try.
+    pub(crate) local: Option<Arc<dyn LocalServer>>,
 }
 
 impl RetryingRpcSender {
@@ -240,10 +242,13 @@ impl RetryingRpcSender {
         let sent = AtomicBool::new(false);
         let since = Instant::now();
         let exchange = async {
-            let connection = server.connection().await?;
+            let channel = match &self.local {
+                Some(local) => Channel::Local(Arc::clone(local)),
+                None => Channel::Remote(server.connection().await?),
+            };
             // A generated request id needs a recent revision, so probe the server for one first.
             if message.needs_revision() {
-                let view = GetClusterRequest {}.send(connection.clone(), until).await;
+                let view = GetClusterRequest {}.send(channel.clone(), until).await;
                 plan.session.note(view.revision);
                 // Only this probe was sent, so the change cannot have been executed. A rejection of
                 // the probe is ignored: it also carries a revision, and the change gets its own
@@ -255,9 +260,12 @@ impl RetryingRpcSender {
             }
             // If the previous try at this server lost its connection, a keep-alive ping may have
             // timed out behind a large request. So suspend the pings while this guard lives.
-            let _suspension = disconnected_at.map(|at| connection.suspend_pings(at));
+            let _suspension = match (&channel, disconnected_at) {
+                (Channel::Remote(connection), Some(at)) => Some(connection.suspend_pings(at)),
+                _ => None,
+            };
             sent.store(true, Ordering::Relaxed);
-            let answered = message.send(connection, until).await;
+            let answered = message.send(channel, until).await;
             plan.session.note(answered.revision);
             answered.result
         };

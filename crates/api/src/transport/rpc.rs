@@ -3,7 +3,7 @@
 //! A request travels either as a gRPC call of its own, or on the connection's *request stream*: one
 //! long-lived gRPC stream that carries many short requests at once.
 
-use std::any::Any;
+use std::{any::Any, sync::Arc};
 
 use futures_util::future::BoxFuture;
 use http::uri::PathAndQuery;
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming, client::Grpc};
 
 use crate::{
-    proto,
+    LocalServer, proto,
     proto::{
         cluster_client::ClusterClient, exchange_request::Request as StreamRequest,
         exchange_response::Answer as StreamResponse, validate_request::Request as Change,
@@ -39,6 +39,13 @@ pub const SHORT_PAGE: i32 = 16;
 /// row can be as long as a request.
 const BACKUP_PART_BYTES_MAX: usize = 32 << 20;
 
+/// The way to a server.
+#[derive(Clone)]
+pub(crate) enum Channel {
+    Remote(Http2Connection),
+    Local(Arc<dyn LocalServer>),
+}
+
 /// Request type of an API call.
 pub(crate) trait RpcRequest: Clone + Send + Sync {
     /// Type of the response to this request.
@@ -48,7 +55,7 @@ pub(crate) trait RpcRequest: Clone + Send + Sync {
 
     /// Sends the request and waits for the response until the time limit. Dropping the future
     /// cancels the request at the server.
-    fn send_to(self, connection: Http2Connection, until: Instant) -> PendingReply;
+    fn send_to(self, channel: Channel, until: Instant) -> PendingReply;
 }
 
 /// Request type of a call that changes data and has a request id.
@@ -79,7 +86,7 @@ pub(crate) trait AnyRequest: Sync {
     }
 
     /// Sends a copy of the request by [`RpcRequest::send_to`].
-    fn send(&self, connection: Http2Connection, until: Instant) -> PendingReply;
+    fn send(&self, channel: Channel, until: Instant) -> PendingReply;
 }
 
 impl<R: RpcRequest> AnyRequest for R {
@@ -87,8 +94,8 @@ impl<R: RpcRequest> AnyRequest for R {
         R::NAME
     }
 
-    fn send(&self, connection: Http2Connection, until: Instant) -> PendingReply {
-        self.clone().send_to(connection, until)
+    fn send(&self, channel: Channel, until: Instant) -> PendingReply {
+        self.clone().send_to(channel, until)
     }
 }
 
@@ -127,9 +134,15 @@ async fn send_separately(
     path: &'static str,
     message: Bytes,
     decode_answer: fn(Bytes) -> Result<AnyAnswer, Status>,
-    connection: Http2Connection,
+    channel: Channel,
     until: Instant,
 ) -> Reply {
+    let connection = match channel {
+        Channel::Remote(connection) => connection,
+        Channel::Local(server) => {
+            return Reply::new(server.call(path, message).await, decode_answer);
+        }
+    };
     let mut request = Request::new(message);
     request.set_timeout(until.saturating_duration_since(Instant::now()));
     let path = PathAndQuery::from_static(path);
@@ -184,8 +197,8 @@ macro_rules! define_requests {
             type Answer = $Answer;
             const NAME: &'static str = stringify!($name);
 
-            fn send_to(self, connection: Http2Connection, until: Instant) -> PendingReply {
-                $(if fits_stream(&self) {
+            fn send_to(self, channel: Channel, until: Instant) -> PendingReply {
+                $(if fits_stream(&self) && let Channel::Remote(connection) = channel {
                     let request = StreamRequest::$OnStream(self);
                     let extract_answer = |response| match response {
                         StreamResponse::$FromStream(answer) => Some(Box::new(answer) as AnyAnswer),
@@ -194,7 +207,7 @@ macro_rules! define_requests {
                     return Box::pin(send_on_stream(request, extract_answer, connection, until));
                 })?
                 let message = encode(&self);
-                Box::pin(send_separately($path, message, decode_answer::<$Answer>, connection, until))
+                Box::pin(send_separately($path, message, decode_answer::<$Answer>, channel, until))
             }
         }
 
@@ -238,7 +251,10 @@ impl RpcRequest for proto::BackupRequest {
 
     /// Requests a backup without a time limit for the server, because the whole stream may take
     /// long. The caller limits the time until the response begins.
-    fn send_to(self, connection: Http2Connection, _: Instant) -> PendingReply {
+    fn send_to(self, channel: Channel, _: Instant) -> PendingReply {
+        let Channel::Remote(connection) = channel else {
+            unreachable!("a server reads its own backup without a client");
+        };
         let mut client =
             ClusterClient::new(connection).max_decoding_message_size(BACKUP_PART_BYTES_MAX);
         Box::pin(async move { Reply::new(client.backup(self).await, |parts| Ok(Box::new(parts))) })

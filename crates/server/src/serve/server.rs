@@ -302,10 +302,8 @@ impl RunningServer {
         let sources = super::sources::run(Arc::downgrade(&frontend), source_client);
         let sources = threads.spawn(sources);
 
-        let api = quorid_rpc::router(&frontend);
         let web = Arc::new(Web::new(
             Arc::clone(&frontend),
-            Box::new(move |caller| quorid_rpc::local_client(api.clone(), caller)),
             config.console,
             config.sso,
             config.language,

@@ -194,7 +194,7 @@ fn sync_job(
         let ldap = source.settings.ldap.as_ref()?;
         Some(match frontend.service.sources().bind_password(ldap) {
             Ok(secret) => {
-                let directory = quorid_rpc::local_client(quorid_rpc::router(&frontend), caller);
+                let directory = quorid_admin::client(&frontend, caller);
                 Box::pin(client.sync(directory, &source, ldap, &secret)).await
             }
             Err(why) => failure(why),

@@ -133,7 +133,7 @@ impl Visit {
 
     /// Like [`client`](Self::client), with the permissions of `caller`.
     pub(super) fn client_as(&self, caller: Caller) -> Client {
-        (self.web.local_client)(caller)
+        quorid_admin::client(&self.web.frontend, caller)
     }
 
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because
