@@ -1,6 +1,7 @@
 //! Mapping from the server's errors to gRPC codes, reasons and metadata. docs/reference/api.md
 //! lists them for clients.
 
+mod classify;
 mod rejections;
 
 use std::{collections::HashMap, time::Duration};
@@ -20,6 +21,7 @@ use quorid_service::{
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
+pub use self::classify::{http_status, is_outcome_unknown};
 use crate::{Error, ErrorKind, call::note_revision};
 
 /// Domain of all gRPC error reasons, for the field `domain` of `google.rpc.ErrorInfo`.

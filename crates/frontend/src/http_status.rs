@@ -1,4 +1,4 @@
-//! HTTP statuses in metrics and traces.
+//! Conversion between HTTP statuses and gRPC codes.
 
 use http::StatusCode;
 use tonic::Code;
@@ -18,5 +18,24 @@ pub fn code(status: StatusCode) -> Code {
         status if status.is_client_error() => Code::InvalidArgument,
         status if status.is_server_error() => Code::Internal,
         _ => Code::Ok,
+    }
+}
+
+/// Returns the HTTP status that corresponds to a gRPC status code. Only the codes for a failure of
+/// the server have a 5xx status.
+#[must_use]
+pub fn from_code(code: Code) -> StatusCode {
+    match code {
+        Code::Ok => StatusCode::OK,
+        Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,
+        Code::Unauthenticated => StatusCode::UNAUTHORIZED,
+        Code::PermissionDenied => StatusCode::FORBIDDEN,
+        Code::NotFound | Code::Unimplemented => StatusCode::NOT_FOUND,
+        Code::Cancelled => StatusCode::REQUEST_TIMEOUT,
+        Code::AlreadyExists | Code::Aborted | Code::FailedPrecondition => StatusCode::CONFLICT,
+        Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
+        Code::Internal | Code::Unknown | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
+        Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+        Code::DeadlineExceeded => StatusCode::GATEWAY_TIMEOUT,
     }
 }

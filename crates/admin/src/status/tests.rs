@@ -374,3 +374,43 @@ fn a_server_that_is_catching_up_is_named_in_the_metadata() {
     let (_, _, metadata) = wire(MembershipError::CatchingUp { name });
     assert_eq!(metadata["catching_up"], "s4");
 }
+
+#[test]
+fn each_error_has_an_http_status_and_says_whether_a_write_may_have_been_applied() {
+    let rejected = |rejection| to_status(error_of(rejection));
+    let stale = Rejection::VersionMismatch {
+        account: id(),
+        expected: Revision(16),
+        actual: Revision(17),
+    };
+    let cycle = Rejection::GroupCycle {
+        group: id(),
+        member: id(),
+    };
+    let request = RequestId::new(Revision(1), 1);
+    let full = ServiceError::InsufficientStorage {
+        in_detail: false,
+        shortage: std::sync::Arc::new(DiskShortage {
+            low: Vec::new(),
+            silent: Vec::new(),
+        }),
+    };
+    for (status, expected, is_unknown) in [
+        (RequestError::PageSize(-1).into(), 400, false),
+        (to_status(AccessDenied::WrongToken.into()), 401, false),
+        (Status::unimplemented("no such method"), 404, false),
+        (rejected(cycle), 409, false),
+        (rejected(stale), 412, false),
+        (rejected(Rejection::RequestReused { request }), 422, false),
+        (too_many_requests(), 429, false),
+        (Status::internal("a bug"), 500, true),
+        (starting(), 503, false),
+        (to_status(ServiceError::KeysPending), 503, false),
+        (shutting_down(), 503, true),
+        (deadline_exceeded(Duration::from_secs(1)), 504, true),
+        (to_status(full), 507, false),
+    ] {
+        assert_eq!(http_status(&status).as_u16(), expected, "{status:?}");
+        assert_eq!(is_outcome_unknown(&status), is_unknown, "{status:?}");
+    }
+}
