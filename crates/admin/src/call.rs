@@ -45,9 +45,10 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Returns a client for the plans of this call. In a dry run, it changes nothing.
+    /// Returns a client for the plans of this call. In a dry run, it changes nothing. Each of its
+    /// requests is authenticated again, so a plan stops when its credential is revoked.
     pub(crate) fn client(self) -> Client {
-        let client = crate::client(self.frontend, self.caller.clone());
+        let client = crate::client(self.frontend, self.caller.clone().after_request());
         if self.caller.dry_run {
             client.dry_run()
         } else {

@@ -68,6 +68,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         compiler.encode_file_descriptor_set(),
     )?;
     fs::write(out.join("methods.rs"), methods::table(&files))?;
+    fs::write(
+        out.join("bulk.rs"),
+        methods::bulk_paths(&compiler.descriptor_pool()),
+    )?;
     let json = |attribute: &str| format!(r#"#[cfg_attr(feature = "json", {attribute})]"#);
     let mut builder = tonic_prost_build::configure();
     let messages = files.file.iter().flat_map(|file| &file.message_type);

@@ -2,6 +2,7 @@
 
 use heck::{ToSnakeCase as _, ToUpperCamelCase as _};
 use prost_types::{DescriptorProto, FileDescriptorSet, MethodDescriptorProto};
+use protox::prost_reflect::DescriptorPool;
 
 /// Returns the source of the macro `unary_methods!`, which calls another macro with a row for each
 /// method that has one request and one response.
@@ -18,6 +19,27 @@ pub(crate) fn table(descriptors: &FileDescriptorSet) -> String {
         "#[doc(hidden)] #[macro_export]
         macro_rules! unary_methods {{ ($define:ident) => {{ $define! {{\n{rows} }} }} }}"
     )
+}
+
+/// Returns the source of a slice with the paths of the methods that have the option `bulk`.
+pub(crate) fn bulk_paths(pool: &DescriptorPool) -> String {
+    let http = pool
+        .get_extension_by_name("quorid.v1.http")
+        .expect("json.proto defines it");
+    let mut paths = Vec::new();
+    for service in pool.services() {
+        for method in service.methods() {
+            let options = method.options();
+            let rule = options.get_extension(&http);
+            if rule
+                .as_message()
+                .is_some_and(|rule| rule.has_field_by_name("bulk"))
+            {
+                paths.push(format!("/{}/{}", service.full_name(), method.name()));
+            }
+        }
+    }
+    format!("&{paths:?}")
 }
 
 /// Returns the row of a method. Its last three columns are empty unless the method can use the

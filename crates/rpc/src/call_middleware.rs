@@ -17,21 +17,9 @@ use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
 use tonic::{Code, Status};
 
-use quorid_admin::{call::REVISION_HEADER, status};
+use crate::limits::deadline_max;
 
-/// Maximum time for a gRPC call. A deadline from the client can only shorten the time.
-pub(super) const DEADLINE_MAX: Duration = Duration::from_secs(60);
-/// Maximum time for a gRPC call that changes the members of the Raft cluster. A new server receives
-/// the whole directory in this time.
-const MEMBERS_DEADLINE_MAX: Duration = Duration::from_secs(120);
-/// gRPC methods that change the members of the Raft cluster. A test checks that they exist in the
-/// API.
-const MEMBERS_METHODS: [&str; 4] = [
-    "/quorid.v1.Cluster/AddServer",
-    "/quorid.v1.Cluster/MoveServer",
-    "/quorid.v1.Cluster/RemoveServer",
-    "/quorid.v1.Cluster/ReplaceServer",
-];
+use quorid_admin::{call::REVISION_HEADER, status};
 
 /// Runs a gRPC call in a [`RequestEnvelope`], and adds the revision header to its response.
 pub(super) async fn wrap(
@@ -110,14 +98,6 @@ fn error_status(response: &Response) -> Option<Status> {
     Status::from_header_map(response.headers()).filter(|status| status.code() != Code::Ok)
 }
 
-fn deadline_max(path: &str) -> Duration {
-    if MEMBERS_METHODS.contains(&path) {
-        MEMBERS_DEADLINE_MAX
-    } else {
-        DEADLINE_MAX
-    }
-}
-
 /// Parses the `grpc-timeout` header: up to eight digits and a unit. Returns `max` if the header is
 /// missing or invalid, or has a longer time.
 pub(super) fn deadline(headers: &HeaderMap, max: Duration) -> Duration {
@@ -144,9 +124,8 @@ pub(super) fn deadline(headers: &HeaderMap, max: Duration) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use quorid_frontend::methods::METHODS;
-
     use super::*;
+    use crate::limits::DEADLINE_MAX;
 
     #[test]
     fn deadlines_are_read_and_bounded() {
@@ -169,19 +148,5 @@ mod tests {
             assert_eq!(deadline(&headers, DEADLINE_MAX), expected, "{text}");
         }
         assert_eq!(deadline(&HeaderMap::new(), DEADLINE_MAX), DEADLINE_MAX);
-    }
-
-    #[test]
-    fn changes_of_members_may_take_longer() {
-        for path in MEMBERS_METHODS {
-            assert_eq!(deadline_max(path), MEMBERS_DEADLINE_MAX, "{path}");
-            assert!(METHODS.contains(&path[1..]), "{path} is not a method");
-        }
-        for path in [
-            "/quorid.v1.Cluster/TransferLeadership",
-            "/quorid.v1.Accounts/CreateAccount",
-        ] {
-            assert_eq!(deadline_max(path), DEADLINE_MAX, "{path}");
-        }
     }
 }

@@ -8,23 +8,24 @@ use axum::{
 };
 use prost::bytes::Bytes;
 use quorid_admin::methods::{UnaryMethod, unary_method};
-use quorid_api::{Draft, encoded::BytesCodec, proto::WatchClusterRequest};
-use quorid_directory::{ClientAddress, SsoConfiguration};
-use quorid_frontend::Frontend;
-use quorid_service::Caller;
+use quorid_api::{encoded::BytesCodec, proto::WatchClusterRequest};
+use quorid_directory::ClientAddress;
+use quorid_frontend::{Frontend, caller_of};
+use quorid_service::{Caller, Interface};
 use tonic::{Status, codec::Codec, server::Grpc};
 use tonic_prost::ProstCodec;
 use tower::service_fn;
 
-use crate::requests;
+use crate::{
+    limits::{self, MESSAGE_BYTES_MAX},
+    requests,
+};
 use quorid_admin::{
-    call::{Call, answer, caller},
+    call::{Call, answer},
     cluster::calls as cluster,
     history::calls as changes,
+    status,
 };
-
-/// Maximum size in bytes of a gRPC message from a client, for most services.
-const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 pub(super) async fn dispatch(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
     let uri = request.uri().clone();
@@ -33,30 +34,35 @@ pub(super) async fn dispatch(State(frontend): State<Arc<Frontend>>, request: Req
     let response = match path {
         "/quorid.v1.Requests/Exchange" => {
             let method = service_fn(|request| ready(requests::exchange(frontend, request)));
-            let mut server = server(ProstCodec::default(), path);
+            let mut server = server(ProstCodec::default(), MESSAGE_BYTES_MAX);
             server.streaming(method, request).await
         }
         "/quorid.v1.Changes/WatchChanges" => {
             let method = service_fn(|request| changes::watch_changes(frontend, request));
-            let mut server = server(ProstCodec::default(), path);
+            let mut server = server(ProstCodec::default(), MESSAGE_BYTES_MAX);
             server.server_streaming(method, request).await
         }
         "/quorid.v1.Cluster/WatchCluster" => {
             let method = service_fn(|_: tonic::Request<WatchClusterRequest>| {
                 ready(Ok(tonic::Response::new(cluster::watch_cluster(frontend))))
             });
-            let mut server = server(ProstCodec::default(), path);
+            let mut server = server(ProstCodec::default(), MESSAGE_BYTES_MAX);
             server.server_streaming(method, request).await
         }
         "/quorid.v1.Cluster/Backup" => {
             let method = service_fn(|request| cluster::backup(frontend, request));
-            let mut server = server(ProstCodec::default(), path);
+            let mut server = server(ProstCodec::default(), MESSAGE_BYTES_MAX);
             server.server_streaming(method, request).await
         }
         _ => match unary_method(path) {
             Some(method) => {
-                let method = service_fn(|request| call_unary(frontend, path, method, request));
-                server(BytesCodec, path).unary(method, request).await
+                let caller = caller_of(request.headers(), request.extensions(), Interface::Api);
+                let bytes_max =
+                    limits::message_bytes_max(frontend, path, caller.as_ref().ok()).await;
+                let caller = caller.map_err(status::to_status);
+                let method =
+                    service_fn(|request| call_unary(frontend, path, method, &caller, request));
+                server(BytesCodec, bytes_max).unary(method, request).await
             }
             None => Status::unimplemented("").into_http(),
         },
@@ -64,16 +70,8 @@ pub(super) async fn dispatch(State(frontend): State<Arc<Frontend>>, request: Req
     response.map(axum::body::Body::new)
 }
 
-/// Returns tonic's handler for a call, with the size limit of the call's service.
-fn server<C: Codec>(codec: C, path: &str) -> Grpc<C> {
-    let bytes_max = if path.starts_with("/quorid.v1.Reports/") {
-        Draft::BYTES_MAX
-    } else if path.starts_with("/quorid.v1.Sso/") {
-        // These messages can contain the login page's two logos.
-        MESSAGE_BYTES_MAX + 2 * SsoConfiguration::LOGO_BYTES_MAX
-    } else {
-        MESSAGE_BYTES_MAX
-    };
+/// Returns tonic's handler for a call whose request messages have at most this size.
+fn server<C: Codec>(codec: C, bytes_max: usize) -> Grpc<C> {
     Grpc::new(codec).max_decoding_message_size(bytes_max)
 }
 
@@ -81,15 +79,16 @@ async fn call_unary(
     frontend: &Arc<Frontend>,
     path: &str,
     method: UnaryMethod,
+    caller: &Result<Caller, Status>,
     request: tonic::Request<Bytes>,
 ) -> Result<tonic::Response<Bytes>, Status> {
     // A client finds the leader with `GetCluster`, even if its credentials are malformed. That
     // method never looks at its caller.
     let caller = if path == "/quorid.v1.Cluster/GetCluster" {
-        Caller::new(ClientAddress::server())
+        &Caller::new(ClientAddress::server())
     } else {
-        caller(&request)?
+        caller.as_ref().map_err(Status::clone)?
     };
-    let response = method(Call::new(frontend, &caller), request.into_inner()).await?;
+    let response = method(Call::new(frontend, caller), request.into_inner()).await?;
     Ok(answer(response.value, response.revision))
 }

@@ -1,11 +1,13 @@
-//! gRPC interface: the services of the package `quorid.v1`, the standard health service, and server
-//! reflection.
+//! The transports of the API: gRPC, with the standard health service and server reflection, and
+//! [JSON](json). The methods themselves are in `quorid_admin`.
 //!
 //! This crate is internal: its public items may change in any version.
 
 mod call_middleware;
 mod dispatch;
 mod health;
+pub mod json;
+mod limits;
 mod requests;
 
 use std::sync::Arc;

@@ -41,7 +41,7 @@ use tokio::{
 };
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::call_middleware::DEADLINE_MAX;
+use super::limits::DEADLINE_MAX;
 use quorid_admin::{
     call::{Call, caller, revision_in},
     status,

@@ -17,7 +17,8 @@ use quorid_net::{
     ports::{Remote, ShutdownPhase, hold_until_sent},
     tls::Holder,
 };
-use quorid_rpc::is_grpc;
+pub use quorid_rpc::json::OPENAPI;
+use quorid_rpc::{is_grpc, json};
 use quorid_runtime::source::IpNetwork;
 use quorid_service::{DirectoryService, ServiceError};
 use quorid_web::Web;
@@ -34,14 +35,15 @@ pub const FLOATING_IP_HEADER: &str = "quorid-floating-ip";
 /// Path that succeeds only while a server without data waits for a cluster.
 pub const JOINABLE_PATH: &str = "/joinable";
 
-const PATHS: &str =
-    "there is nothing at this path; try: /healthz, /readyz, /leader, /metrics, /scim/v2/Users\n";
+const PATHS: &str = "there is nothing at this path; try: /healthz, /readyz, /leader, /metrics, /scim/v2/Users, \
+     /api/v1/openapi.json\n";
 
 /// Creates the routes of the client port. The path of a request decides which interface answers.
 pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     quorid_rpc::router(frontend)
         .fallback(not_found)
         .merge(probe_router(probes(), web))
+        .merge(json::router(frontend))
         .merge(quorid_scim::router(frontend))
         .merge(fail_fast::wrap(web.router(), frontend))
 }
@@ -51,6 +53,7 @@ pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
 pub(crate) fn public_router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter().filter(|(path, _)| *path != "/metrics");
     probe_router(probes, web)
+        .merge(json::router(frontend))
         .merge(quorid_scim::router(frontend))
         .merge(fail_fast::wrap(web.router(), frontend))
 }
@@ -95,6 +98,7 @@ pub fn all() -> impl Iterator<Item = (&'static str, String)> {
         .into_iter()
         .map(|(path, _)| ("GET", path.to_owned()));
     probes
+        .chain(json::routes())
         .chain(quorid_scim::routes())
         .chain(quorid_web::routes())
 }
@@ -145,6 +149,9 @@ fn starting(request: &Request, is_empty: bool) -> Response {
     }
     match request.uri().path() {
         "/healthz" => "alive\n".into_response(),
+        path if path.starts_with(json::PATH) => {
+            json::Problem::from(status::starting()).into_response()
+        }
         JOINABLE_PATH if is_empty => "this server has no data yet\n".into_response(),
         _ => (StatusCode::SERVICE_UNAVAILABLE, status::STARTING).into_response(),
     }

@@ -17,6 +17,34 @@ use crate::{
 };
 
 impl Permissions<'_> {
+    /// Fails unless the client has an admin's certificate or a valid login. Returns the client for
+    /// the rest of its request, which then needs no other read barrier or authentication.
+    pub async fn require_login(self, caller: Caller) -> Result<Caller, ServiceError> {
+        if caller.admin.is_some() {
+            return Ok(caller);
+        }
+        if caller.login.is_none() {
+            return Err(AccessDenied::LoginNeeded.into());
+        }
+        self.service.read_barrier(&caller).await?;
+        let principal = self.service.authenticator().authenticate(&caller).await?;
+        Ok(Caller {
+            principal: Some(principal),
+            state_is_current: true,
+            ..caller
+        })
+    }
+
+    /// Whether the client may send a large file: an admin, a user manager or an auditor.
+    pub async fn may_upload(self, caller: &Caller) -> bool {
+        let check = async {
+            let principal = self.service.authenticator().authenticate(caller).await?;
+            let view = self.service.node.read()?;
+            self.check_permission(caller, &view, &principal, Action::ReadHistory(None))
+        };
+        caller.admin.is_some() || check.await.is_ok()
+    }
+
     /// Checks that the client is an admin, using the newest state of the directory.
     pub(crate) async fn authorize_admin(
         self,

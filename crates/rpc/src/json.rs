@@ -1,0 +1,212 @@
+//! The JSON API: translates each request into a call of the same method that gRPC uses.
+//!
+//! Routes, bodies and the OpenAPI document all follow from the options in `json.proto`.
+//!
+//! **Invariant:** every call needs valid credentials, even where gRPC needs none, because this API
+//! is on the public URL. They are checked before the body is read.
+//!
+//! **Invariant:** no web page can make a call. Cookies are ignored, and requests from pages are
+//! denied, because browsers present an admin's certificate without asking.
+
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
+mod openapi;
+mod problem;
+mod reader;
+mod request;
+mod routes;
+mod shape;
+mod writer;
+
+use std::sync::Arc;
+
+use axum::{
+    Router,
+    body::{Body, Bytes, to_bytes},
+    extract::{Request, State},
+    response::{IntoResponse as _, Response},
+    routing::{any, get},
+};
+use http::{HeaderMap, HeaderValue, StatusCode, header, request::Parts};
+use quorid_admin::{
+    call::{Call, REVISION_HEADER},
+    status,
+};
+use quorid_frontend::{
+    Frontend, caller_of,
+    envelope::{EnvelopeError, RequestEnvelope},
+    http_status,
+};
+use quorid_net::ports::{Remote, hold_until_sent};
+use quorid_runtime::traces;
+use quorid_service::{IfNotLeader, Interface};
+
+pub use self::{openapi::DOCUMENT as OPENAPI, problem::Problem, routes::list as routes};
+use self::{
+    routes::{Reply, Route},
+    writer::Message,
+};
+use crate::limits;
+
+/// Path below which the API is served.
+pub const PATH: &str = "/api/v1";
+
+const JSON: &str = "application/json";
+
+/// Creates the router of the JSON API.
+pub fn router(frontend: &Arc<Frontend>) -> Router {
+    let document = async || ([(header::CONTENT_TYPE, JSON)], OPENAPI.as_str());
+    Router::new()
+        .route(&format!("{PATH}/openapi.json"), get(document))
+        .route(PATH, any(handle))
+        .route(&format!("{PATH}/"), any(handle))
+        .route(&format!("{PATH}/{{*rest}}"), any(handle))
+        .with_state(Arc::clone(frontend))
+}
+
+async fn handle(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    let mut response = match routes::find(&parts.method, parts.uri.path()) {
+        Ok(route) => call_in_envelope(&frontend, route, &parts, body).await,
+        Err(problem) => problem.into_response(),
+    };
+    let headers = response.headers_mut();
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
+    response
+}
+
+async fn call_in_envelope(
+    frontend: &Arc<Frontend>,
+    route: &Route,
+    parts: &Parts,
+    body: Body,
+) -> Response {
+    let remote = parts.extensions.get::<Remote>();
+    let remote = remote.expect("every port notes the remote end of its connections");
+    let method = frontend.metrics.method(&route.grpc_path);
+    let deadline = limits::deadline_max(&route.grpc_path);
+    let envelope = RequestEnvelope {
+        frontend,
+        method,
+        parent: traces::parent(&parts.headers),
+        remote: Some(remote),
+        deadline,
+    };
+    let respond = async {
+        let respond = async {
+            let response = call(frontend, route, parts, body).await;
+            response.unwrap_or_else(|problem| problem.of_route(route).into_response())
+        };
+        if method.is_list() {
+            remote
+                .large_response(&frontend.large_responses, respond)
+                .await
+        } else {
+            respond.await
+        }
+    };
+    let error_response = |why| {
+        let status = match why {
+            EnvelopeError::TooManyRequests => status::too_many_requests(),
+            EnvelopeError::Overloaded(refusal) => status::to_status(refusal.into()),
+            EnvelopeError::TimedOut => status::deadline_exceeded(deadline),
+        };
+        Problem::from(status).of_route(route).into_response()
+    };
+    let code = |response: &Response| http_status::code(response.status());
+    let (response, permit) = envelope.run(respond, error_response, code).await;
+    response.map(|body| hold_until_sent(body, permit))
+}
+
+async fn call(
+    frontend: &Arc<Frontend>,
+    route: &Route,
+    parts: &Parts,
+    body: Body,
+) -> Result<Response, Problem> {
+    if is_from_web_page(&parts.headers) {
+        return Err(Problem::from_web_page());
+    }
+    let mut caller = caller_of(&parts.headers, &parts.extensions, Interface::Api)?;
+    caller.if_not_leader = IfNotLeader::Forward;
+    let mut caller = frontend.service.permissions().require_login(caller).await?;
+
+    let message_bytes_max = limits::message_bytes_max(frontend, &route.grpc_path, Some(&caller));
+    let message_bytes_max = message_bytes_max.await;
+    let body = read_body(
+        &parts.headers,
+        body,
+        route.body_bytes_max(message_bytes_max),
+    )
+    .await?;
+    let request = request::encode(route, parts, &body)?;
+    drop(body);
+    if request.message.len() > message_bytes_max {
+        return Err(Problem::too_large(message_bytes_max));
+    }
+    caller.dry_run = request.dry_run && route.dry_run.is_none();
+
+    let answer = (route.call)(Call::new(frontend, &caller), request.message.into()).await?;
+    let mut response = respond(route, &answer.value, request.dry_run);
+    let revision = HeaderValue::from(answer.revision.0);
+    response.headers_mut().insert(REVISION_HEADER, revision);
+    Ok(response)
+}
+
+/// Whether a page has caused the request. A URL that a user types has `Sec-Fetch-Site: none`.
+fn is_from_web_page(headers: &HeaderMap) -> bool {
+    let site = headers.get("sec-fetch-site");
+    headers.contains_key(header::ORIGIN) || site.is_some_and(|site| site != "none")
+}
+
+async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
+    let length = headers.get(header::CONTENT_LENGTH);
+    let length = length.and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
+    if length.is_some_and(|length| length > bytes_max) {
+        return Err(Problem::too_large(bytes_max));
+    }
+    // If the connection has broken instead, nobody reads the response.
+    let read = to_bytes(body, bytes_max).await;
+    read.map_err(|_| Problem::too_large(bytes_max))
+}
+
+fn respond(route: &Route, encoded: &Bytes, is_dry_run: bool) -> Response {
+    let message = Message::decode(encoded);
+    let status = if route.creates && !is_dry_run {
+        StatusCode::CREATED
+    } else {
+        StatusCode::OK
+    };
+    match &route.reply {
+        Reply::Empty => StatusCode::NO_CONTENT.into_response(),
+        Reply::Json { object, field } => {
+            let message = match field {
+                Some(number) => Message::decode(message.bytes(*number)),
+                None => message,
+            };
+            let body = writer::to_json(object, &message);
+            let mut response = (status, [(header::CONTENT_TYPE, JSON)], body).into_response();
+            let etag = object.field("etag").map(|field| message.text(field.number));
+            if let Some(etag) = etag.filter(|etag| !etag.is_empty() && !is_dry_run)
+                && let Ok(value) = HeaderValue::try_from(format!("\"{etag}\""))
+            {
+                response.headers_mut().insert(header::ETAG, value);
+            }
+            response
+        }
+        Reply::File {
+            content,
+            content_type,
+        } => {
+            let headers = [
+                (header::CONTENT_TYPE, message.text(*content_type)),
+                (header::CONTENT_DISPOSITION, "attachment"),
+            ];
+            (status, headers, encoded.slice_ref(message.bytes(*content))).into_response()
+        }
+    }
+}

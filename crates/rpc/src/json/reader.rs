@@ -1,0 +1,265 @@
+//! Converts JSON to encoded messages. An error names the field, and never quotes its value, which
+//! may be a secret.
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use prost::{
+    Message as _,
+    encoding::{WireType, encode_key, encode_varint},
+};
+use prost_types::{ListValue, Struct, Timestamp, value::Kind};
+use quorid_api::{AccountName, GroupName, proto::json_rule::Reference};
+use serde_json::{Map, Value};
+
+use super::{
+    problem::Problem,
+    shape::{Count, Field, Integer, Object, Shape},
+};
+
+/// Maximum nesting of free-form JSON, such as attributes.
+const DEPTH_MAX: usize = 8;
+
+/// Reads one JSON object.
+pub(super) struct Reader {
+    /// Whether required fields may be missing.
+    is_patch: bool,
+    /// Paths of the fields that the object has, for `update_mask`.
+    pub(super) given: Vec<String>,
+}
+
+impl Reader {
+    pub(super) fn new(is_patch: bool) -> Self {
+        Self {
+            is_patch,
+            given: Vec::new(),
+        }
+    }
+
+    pub(super) fn object(
+        &mut self,
+        object: &Object,
+        mut json: Map<String, Value>,
+    ) -> Result<Vec<u8>, Problem> {
+        // Unknown keys come first, because a misspelled key also makes a required one missing.
+        let fields = object.keyed_fields();
+        let is_known = |key: &String| fields.iter().any(|field| field.key == *key);
+        if let Some(unknown) = json.keys().find(|key| !is_known(key)) {
+            return Err(Problem::invalid(unknown, "unknown field"));
+        }
+        self.fields(object, "", &mut json)
+    }
+
+    /// Encodes the fields of `object`, and removes them from `json`. `prefix` is the path of a
+    /// flattened message.
+    fn fields(
+        &mut self,
+        object: &Object,
+        prefix: &str,
+        json: &mut Map<String, Value>,
+    ) -> Result<Vec<u8>, Problem> {
+        let mut encoded = Vec::new();
+        let mut chosen: Vec<&Field> = Vec::new();
+        for field in &object.fields {
+            if field.rule.hidden || field.rule.output {
+                continue;
+            }
+            let path = format!("{prefix}{}", field.proto_name);
+            if let Some(inner) = field.flattened() {
+                let inner = self.fields(inner, &format!("{path}."), json)?;
+                put_bytes(field.number, &inner, &mut encoded);
+                continue;
+            }
+            let value = json.remove(&field.key);
+            if value.is_some() {
+                self.given.push(path);
+            }
+            let Some(value) = value.filter(|value| !value.is_null()) else {
+                if field.rule.required && !self.is_patch {
+                    return Err(Problem::invalid(&field.key, "is required"));
+                }
+                continue;
+            };
+            if field.oneof.is_some() {
+                if let Some(other) = chosen.iter().find(|other| other.oneof == field.oneof) {
+                    let why = format!("cannot be combined with {}", other.key);
+                    return Err(Problem::invalid(&field.key, &why));
+                }
+                chosen.push(field);
+            }
+            Self::values(field, value, &mut encoded).map_err(|error| error.within(&field.key))?;
+        }
+        Ok(encoded)
+    }
+
+    fn values(field: &Field, json: Value, encoded: &mut Vec<u8>) -> Result<(), Problem> {
+        match (field.count, json) {
+            (Count::One | Count::Optional, json) => Self::value(field, field.number, json, encoded),
+            (Count::List, Value::Array(items)) => {
+                for (index, item) in items.into_iter().enumerate() {
+                    Self::value(field, field.number, item, encoded)
+                        .map_err(|error| error.within(&index.to_string()))?;
+                }
+                Ok(())
+            }
+            (Count::Map, Value::Object(members)) => {
+                for (key, item) in members {
+                    let mut entry = Vec::new();
+                    put_bytes(1, key.as_bytes(), &mut entry);
+                    Self::value(field, 2, item, &mut entry).map_err(|error| error.within(&key))?;
+                    put_bytes(field.number, &entry, encoded);
+                }
+                Ok(())
+            }
+            (Count::List, _) => Err(Problem::expected("an array")),
+            (Count::Map, _) => Err(Problem::expected("an object")),
+        }
+    }
+
+    /// Encodes one value of a field, under the field number `number`.
+    pub(super) fn value(
+        field: &Field,
+        number: u32,
+        json: Value,
+        encoded: &mut Vec<u8>,
+    ) -> Result<(), Problem> {
+        let bytes = match &field.shape {
+            Shape::Bool => {
+                let flag = json
+                    .as_bool()
+                    .ok_or_else(|| Problem::expected("true or false"))?;
+                put_number(number, flag.into(), encoded);
+                return Ok(());
+            }
+            Shape::Integer(range) => {
+                put_number(number, integer(*range, &json)?, encoded);
+                return Ok(());
+            }
+            Shape::Enum(names) => {
+                put_number(number, choice(names, &json)?, encoded);
+                return Ok(());
+            }
+            Shape::Text => text(field, &json)?.into_bytes(),
+            Shape::Bytes => {
+                let bytes = json
+                    .as_str()
+                    .and_then(|text| BASE64_STANDARD.decode(text).ok());
+                bytes.ok_or_else(|| Problem::expected("a string in base64"))?
+            }
+            Shape::Time => time(&json)?.encode_to_vec(),
+            Shape::Duration => duration(&json)?.encode_to_vec(),
+            Shape::AnyValue => any_value(json, DEPTH_MAX)?.encode_to_vec(),
+            Shape::AnyObject => any_object(members(json)?, DEPTH_MAX)?.encode_to_vec(),
+            Shape::AnyList => {
+                let Value::Array(items) = json else {
+                    return Err(Problem::expected("an array"));
+                };
+                any_list(items, DEPTH_MAX)?.encode_to_vec()
+            }
+            Shape::Object(object) => Self::new(false).object(object, members(json)?)?,
+        };
+        put_bytes(number, &bytes, encoded);
+        Ok(())
+    }
+}
+
+fn members(json: Value) -> Result<Map<String, Value>, Problem> {
+    if let Value::Object(members) = json {
+        Ok(members)
+    } else {
+        Err(Problem::expected("an object"))
+    }
+}
+
+fn text(field: &Field, json: &Value) -> Result<String, Problem> {
+    let text = json.as_str().ok_or_else(|| Problem::expected("a string"))?;
+    Ok(match field.rule.reference() {
+        Reference::Unspecified => text.to_owned(),
+        Reference::Account => AccountName::meant_by(text).to_string(),
+        Reference::Group => GroupName::meant_by(text).to_string(),
+    })
+}
+
+/// Returns the number as it is written in a varint.
+fn integer(range: Integer, json: &Value) -> Result<u64, Problem> {
+    let Integer { min, max, .. } = range;
+    let number = json.as_number().and_then(|number| number.as_i128());
+    let number = number.filter(|number| (i128::from(min)..=i128::from(max)).contains(number));
+    let number =
+        number.ok_or_else(|| Problem::expected(&format!("a whole number from {min} to {max}")))?;
+    Ok(if range.is_zigzag {
+        ((number << 1) ^ (number >> 127)) as u64
+    } else {
+        number as u64
+    })
+}
+
+fn choice(names: &[(u64, String)], json: &Value) -> Result<u64, Problem> {
+    let found = names.iter().find(|(_, name)| json == name);
+    found.map(|(number, _)| *number).ok_or_else(|| {
+        let names: Vec<_> = names.iter().map(|(_, name)| name.as_str()).collect();
+        Problem::expected(&format!("one of {}", names.join(", ")))
+    })
+}
+
+fn time(json: &Value) -> Result<Timestamp, Problem> {
+    let time = json.as_str().and_then(|text| text.parse().ok());
+    time.ok_or_else(|| Problem::expected("a time such as 2030-01-31T17:00:00Z"))
+}
+
+fn duration(json: &Value) -> Result<prost_types::Duration, Problem> {
+    let parsed = json
+        .as_str()
+        .and_then(|text| humantime::parse_duration(text).ok());
+    let duration = parsed.and_then(|duration| duration.try_into().ok());
+    duration.ok_or_else(|| Problem::expected("a duration such as 90m or 30d"))
+}
+
+/// Converts free-form JSON that may have `depth` levels of nesting.
+fn any_value(json: Value, depth: usize) -> Result<prost_types::Value, Problem> {
+    let depth = depth
+        .checked_sub(1)
+        .ok_or_else(|| Problem::expected("less nesting"))?;
+    let kind = match json {
+        Value::Null => Kind::NullValue(0),
+        Value::Bool(flag) => Kind::BoolValue(flag),
+        Value::Number(number) => {
+            // The message has a double, which would round a longer number.
+            let exact = number
+                .as_f64()
+                .filter(|number| number.abs() < 2f64.powi(53));
+            Kind::NumberValue(
+                exact.ok_or_else(|| Problem::expected("a string for a number this large"))?,
+            )
+        }
+        Value::String(text) => Kind::StringValue(text),
+        Value::Array(items) => Kind::ListValue(any_list(items, depth)?),
+        Value::Object(members) => Kind::StructValue(any_object(members, depth)?),
+    };
+    Ok(kind.into())
+}
+
+fn any_list(items: Vec<Value>, depth: usize) -> Result<ListValue, Problem> {
+    let values = items.into_iter().map(|item| any_value(item, depth));
+    Ok(ListValue {
+        values: values.collect::<Result<_, _>>()?,
+    })
+}
+
+fn any_object(members: Map<String, Value>, depth: usize) -> Result<Struct, Problem> {
+    let mut object = Struct::default();
+    for (key, value) in members {
+        let value = any_value(value, depth).map_err(|error| error.within(&key))?;
+        object.fields.insert(key, value);
+    }
+    Ok(object)
+}
+
+pub(super) fn put_number(field: u32, number: u64, encoded: &mut Vec<u8>) {
+    encode_key(field, WireType::Varint, encoded);
+    encode_varint(number, encoded);
+}
+
+pub(super) fn put_bytes(field: u32, bytes: &[u8], encoded: &mut Vec<u8>) {
+    encode_key(field, WireType::LengthDelimited, encoded);
+    encode_varint(bytes.len() as u64, encoded);
+    encoded.extend_from_slice(bytes);
+}

@@ -1,0 +1,210 @@
+//! Assembles the request message of a call from the path, query, headers and body.
+//!
+//! Each part is encoded by itself. Protobuf merges a nested message that occurs more than once.
+
+use std::collections::BTreeMap;
+
+use http::{HeaderMap, Method, header, request::Parts};
+use percent_encoding::percent_decode_str;
+use prost::Message as _;
+use prost_types::FieldMask;
+use serde_json::{Map, Value, value::RawValue};
+
+use super::{
+    JSON,
+    problem::Problem,
+    reader::{Reader, put_bytes, put_number},
+    routes::{Content, Route, Target, segments},
+    shape::{Count, Field, Shape},
+};
+
+pub(super) const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
+pub(super) const DRY_RUN: &str = "dry_run";
+
+pub(super) struct Request {
+    pub(super) message: Vec<u8>,
+    pub(super) dry_run: bool,
+}
+
+pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Request, Problem> {
+    let mut message = Vec::new();
+    let parameters = path_parameters(route, parts.uri.path())?;
+    let dry_run = put_query(route, parts.uri.query().unwrap_or_default(), &mut message)?;
+    match &route.body {
+        Content::Empty if body.is_empty() => {}
+        Content::Empty => {
+            let why = "this request has no body; use query parameters";
+            return Err(Problem::invalid("body", why));
+        }
+        Content::File(field) => put_bytes(field.number, body, &mut message),
+        Content::Json { object, field } => {
+            let json = parse_body(&parts.headers, body)?;
+            check_path_agrees(&parameters, *field, &json)?;
+            let mut reader = Reader::new(route.method == Method::PATCH);
+            let encoded = reader.object(object, json)?;
+            match field {
+                Some(number) => put_bytes(*number, &encoded, &mut message),
+                None => message.extend(encoded),
+            }
+            if let Some(number) = route.update_mask {
+                let mask = FieldMask {
+                    paths: reader.given,
+                };
+                put_bytes(number, &mask.encode_to_vec(), &mut message);
+            }
+        }
+    }
+    for (target, text) in parameters {
+        put_target(target, &text, &mut message)?;
+    }
+    put_headers(route, &parts.headers, &mut message)?;
+    Ok(Request { message, dry_run })
+}
+
+fn path_parameters<'a>(route: &'a Route, path: &str) -> Result<Vec<(&'a Target, String)>, Problem> {
+    let texts = route.segments.iter().zip(segments(path));
+    let texts = texts.filter(|(pattern, _)| pattern.starts_with('{'));
+    let mut parameters = Vec::new();
+    for (target, (_, text)) in route.parameters.iter().zip(texts) {
+        let text = percent_decode_str(text).decode_utf8();
+        let text = text.map_err(|_| Problem::invalid(&target.field.key, "expected UTF-8"))?;
+        parameters.push((target, text.into_owned()));
+    }
+    Ok(parameters)
+}
+
+/// Rejects a body that tries to change a field that the path sets, such as a provider's name.
+fn check_path_agrees(
+    parameters: &[(&Target, String)],
+    body_field: Option<u32>,
+    json: &Map<String, Value>,
+) -> Result<(), Problem> {
+    for (Target { parents, field }, text) in parameters {
+        let is_in_body = body_field.is_none_or(|number| parents.first() == Some(&number));
+        if is_in_body
+            && let Some(Value::String(given)) = json.get(&field.key)
+            && !given.eq_ignore_ascii_case(text)
+        {
+            return Err(Problem::invalid(&field.key, "differs from the path"));
+        }
+    }
+    Ok(())
+}
+
+/// Encodes the query parameters, and returns whether they ask for a dry run.
+fn put_query(route: &Route, query: &str, message: &mut Vec<u8>) -> Result<bool, Problem> {
+    let fields = route.query.keyed_fields();
+    let mut json = Map::new();
+    for (key, text) in form_urlencoded::parse(query.as_bytes()) {
+        let field = fields.iter().find(|field| field.key == key);
+        let value = match field.filter(|field| !field.rule.output) {
+            Some(field) => from_text(field, &text),
+            None if key == DRY_RUN && route.is_write() => {
+                let flag = text.parse().map(Value::Bool);
+                flag.map_err(|_| Problem::invalid(DRY_RUN, "expected true or false"))?
+            }
+            None => return Err(Problem::invalid(&key, "unknown query parameter")),
+        };
+        if field.is_some_and(|field| field.count == Count::List) {
+            let values = json.entry(key).or_insert(Value::Array(Vec::new()));
+            values.as_array_mut().expect("it was just made").push(value);
+        } else if json.insert(key.to_string(), value).is_some() {
+            return Err(Problem::invalid(&key, "is given twice"));
+        }
+    }
+    let dry_run = json.remove(DRY_RUN) == Some(Value::Bool(true));
+    if let Some(number) = route.dry_run {
+        put_number(number, dry_run.into(), message);
+    }
+    message.extend(Reader::new(false).object(&route.query, json)?);
+    Ok(dry_run)
+}
+
+/// Converts the text of a parameter to JSON. Text of the wrong type stays text, and is rejected
+/// like that in a body.
+fn from_text(field: &Field, text: &str) -> Value {
+    let parsed = if matches!(field.shape, Shape::Bool) {
+        text.parse().map(Value::Bool).ok()
+    } else if matches!(field.shape, Shape::Integer(_)) {
+        text.parse().map(Value::Number).ok()
+    } else {
+        None
+    };
+    parsed.unwrap_or_else(|| text.into())
+}
+
+fn parse_body(headers: &HeaderMap, body: &[u8]) -> Result<Map<String, Value>, Problem> {
+    if body.is_empty() {
+        return Ok(Map::new());
+    }
+    let content_type = header_text(headers, header::CONTENT_TYPE.as_str())?.unwrap_or_default();
+    let media_type = content_type.split(';').next().unwrap_or_default().trim();
+    if ![JSON, "application/merge-patch+json"].contains(&&*media_type.to_ascii_lowercase()) {
+        return Err(Problem::not_json());
+    }
+    // Editors on Windows save a byte order mark.
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    // The values are parsed one by one, so that an error in one of them names its key.
+    let members: BTreeMap<String, &RawValue> = serde_json::from_slice(body).map_err(|error| {
+        // The text of a type error would quote the body, which may be a secret.
+        let why = if error.is_data() {
+            "expected a JSON object".to_owned()
+        } else {
+            format!("invalid JSON: {error}")
+        };
+        Problem::invalid("body", &why)
+    })?;
+    let parse = |(key, value): (String, &RawValue)| match serde_json::from_str(value.get()) {
+        Ok(value) => Ok((key, value)),
+        Err(error) => Err(Problem::invalid(&key, &format!("invalid JSON: {error}"))),
+    };
+    members.into_iter().map(parse).collect()
+}
+
+fn put_headers(route: &Route, headers: &HeaderMap, message: &mut Vec<u8>) -> Result<(), Problem> {
+    if !route.is_write() {
+        return Ok(());
+    }
+    if let Some(key) = header_text(headers, IDEMPOTENCY_KEY)?
+        && let Some(number) = route.request_id
+    {
+        put_bytes(number, format!("key:{key}").as_bytes(), message);
+    }
+    // A condition that cannot be checked must not be ignored.
+    let unsupported = |name| Problem::invalid(name, "is not supported for this request");
+    match header_text(headers, "If-None-Match")? {
+        None => {}
+        Some("*") if route.creates => {}
+        Some(_) => return Err(unsupported("If-None-Match")),
+    }
+    match (header_text(headers, "If-Match")?, &route.etag) {
+        (None | Some("*"), _) => Ok(()),
+        (Some(_), None) => Err(unsupported("If-Match")),
+        (Some(etag), Some(target)) => {
+            // A proxy that compresses a response marks its etag as weak.
+            let etag = etag.trim_start_matches("W/").trim_matches('"');
+            if etag.is_empty() {
+                return Err(Problem::invalid("If-Match", "is empty"));
+            }
+            put_target(target, etag, message)
+        }
+    }
+}
+
+fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Problem> {
+    let text = headers.get(name).map(|value| value.to_str()).transpose();
+    text.map_err(|_| Problem::invalid(name, "expected printable ASCII"))
+}
+
+fn put_target(target: &Target, text: &str, message: &mut Vec<u8>) -> Result<(), Problem> {
+    let Target { parents, field } = target;
+    let mut encoded = Vec::new();
+    Reader::value(field, field.number, from_text(field, text), &mut encoded)
+        .map_err(|problem| problem.within(&field.key))?;
+    for parent in parents.iter().rev() {
+        let inner = std::mem::take(&mut encoded);
+        put_bytes(*parent, &inner, &mut encoded);
+    }
+    message.extend(encoded);
+    Ok(())
+}

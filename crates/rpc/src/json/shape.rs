@@ -1,0 +1,244 @@
+//! The JSON form of messages, derived from their descriptors. Requests, responses and the OpenAPI
+//! document all follow it.
+
+use heck::ToShoutySnakeCase as _;
+use prost::Message;
+use prost_reflect::{
+    DynamicMessage, EnumDescriptor, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor,
+};
+use quorid_api::proto::{JsonRule, json_rule::Reference};
+
+/// Ends of field names that JSON replaces with the manual's terms.
+const STANDARD_NAMES: [(&str, &str); 5] = [
+    ("login_name", "username"),
+    ("real_name", "full_name"),
+    ("mail_address", "email"),
+    ("page_size", "limit"),
+    ("page_token", "cursor"),
+];
+
+/// Fields that the transport fills, or leaves at their defaults.
+const PLUMBING: [&str; 3] = ["request_id", "update_mask", "read"];
+
+/// A message as a JSON object.
+#[derive(Clone)]
+pub(super) struct Object {
+    pub(super) name: String,
+    pub(super) description: String,
+    pub(super) fields: Vec<Field>,
+}
+
+#[derive(Clone)]
+pub(super) struct Field {
+    pub(super) key: String,
+    pub(super) proto_name: String,
+    pub(super) number: u32,
+    pub(super) count: Count,
+    pub(super) shape: Shape,
+    /// Name of the `oneof` that the field is part of.
+    pub(super) oneof: Option<String>,
+    pub(super) rule: JsonRule,
+    pub(super) description: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Count {
+    /// An absent value is the default of its type.
+    One,
+    /// An absent value is `null`.
+    Optional,
+    List,
+    /// An object with arbitrary keys.
+    Map,
+}
+
+#[derive(Clone)]
+pub(super) enum Shape {
+    Bool,
+    Integer(Integer),
+    Text,
+    Bytes,
+    /// The names of the values, except the unspecified one.
+    Enum(Vec<(u64, String)>),
+    Time,
+    Duration,
+    /// `google.protobuf.Value`, `Struct` and `ListValue`.
+    AnyValue,
+    AnyObject,
+    AnyList,
+    Object(Object),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Integer {
+    pub(super) min: i64,
+    pub(super) max: u64,
+    pub(super) is_zigzag: bool,
+}
+
+impl Object {
+    pub(super) fn new(message: &MessageDescriptor) -> Self {
+        Self {
+            name: message.name().to_owned(),
+            description: comment(&message.parent_file(), message.path()),
+            fields: message.fields().map(|field| Field::new(&field)).collect(),
+        }
+    }
+
+    /// Finds a field by its name in the message.
+    pub(super) fn field(&self, proto_name: &str) -> Option<&Field> {
+        let mut fields = self.fields.iter();
+        fields.find(|field| field.proto_name == proto_name)
+    }
+
+    /// Removes a field by its name in the message.
+    pub(super) fn take(&mut self, proto_name: &str) -> Option<Field> {
+        let mut fields = self.fields.iter();
+        let position = fields.position(|field| field.proto_name == proto_name)?;
+        Some(self.fields.remove(position))
+    }
+
+    /// The fields that have a key in the JSON object, including those of flattened messages.
+    pub(super) fn keyed_fields(&self) -> Vec<&Field> {
+        let mut fields = Vec::new();
+        for field in self.fields.iter().filter(|field| !field.rule.hidden) {
+            match field.flattened() {
+                Some(inner) => fields.extend(inner.keyed_fields()),
+                None => fields.push(field),
+            }
+        }
+        fields
+    }
+}
+
+impl Field {
+    fn new(field: &FieldDescriptor) -> Self {
+        let mut rule: JsonRule = option(&field.options(), "quorid.v1.json").unwrap_or_default();
+        rule.hidden |= PLUMBING.contains(&field.name());
+        // A request takes its etag from `If-Match`.
+        rule.output |= field.name() == "etag";
+        let (count, kind) = match field.kind() {
+            Kind::Message(entry) if field.is_map() => {
+                (Count::Map, entry.map_entry_value_field().kind())
+            }
+            kind if field.is_list() => (Count::List, kind),
+            kind if field.supports_presence() => (Count::Optional, kind),
+            kind => (Count::One, kind),
+        };
+        Self {
+            key: if rule.name.is_empty() {
+                standard_name(field.name())
+            } else {
+                rule.name.clone()
+            },
+            proto_name: field.name().to_owned(),
+            number: field.number(),
+            count,
+            shape: Shape::new(kind),
+            oneof: field
+                .containing_oneof()
+                .map(|oneof| oneof.name().to_owned()),
+            rule,
+            description: comment(&field.parent_file(), field.path()),
+        }
+    }
+
+    /// The message whose fields appear in the place of this one.
+    pub(super) fn flattened(&self) -> Option<&Object> {
+        self.shape.object().filter(|_| self.rule.flatten)
+    }
+
+    pub(super) fn is_reference(&self) -> bool {
+        self.rule.reference() != Reference::Unspecified
+    }
+}
+
+impl Shape {
+    fn new(kind: Kind) -> Self {
+        let integer = |min, max, is_zigzag| {
+            Self::Integer(Integer {
+                min,
+                max,
+                is_zigzag,
+            })
+        };
+        match kind {
+            Kind::Bool => Self::Bool,
+            Kind::Int32 => integer(i32::MIN.into(), i32::MAX.cast_unsigned().into(), false),
+            Kind::Uint32 => integer(0, u32::MAX.into(), false),
+            Kind::Int64 => integer(i64::MIN, i64::MAX.cast_unsigned(), false),
+            Kind::Sint64 => integer(i64::MIN, i64::MAX.cast_unsigned(), true),
+            Kind::Uint64 => integer(0, u64::MAX, false),
+            Kind::String => Self::Text,
+            Kind::Bytes => Self::Bytes,
+            Kind::Enum(values) => Self::Enum(enum_names(&values)),
+            Kind::Message(message) => match message.full_name() {
+                "google.protobuf.Timestamp" => Self::Time,
+                "google.protobuf.Duration" => Self::Duration,
+                "google.protobuf.Value" => Self::AnyValue,
+                "google.protobuf.Struct" => Self::AnyObject,
+                "google.protobuf.ListValue" => Self::AnyList,
+                _ => Self::Object(Object::new(&message)),
+            },
+            Kind::Double
+            | Kind::Float
+            | Kind::Sint32
+            | Kind::Fixed32
+            | Kind::Fixed64
+            | Kind::Sfixed32
+            | Kind::Sfixed64 => unreachable!("no field of the API has the type {kind:?}"),
+        }
+    }
+
+    pub(super) fn object(&self) -> Option<&Object> {
+        if let Self::Object(object) = self {
+            Some(object)
+        } else {
+            None
+        }
+    }
+
+    /// Whether a value can be written as a query parameter.
+    pub(super) fn is_scalar(&self) -> bool {
+        !matches!(
+            self,
+            Self::AnyValue | Self::AnyObject | Self::AnyList | Self::Object(_)
+        )
+    }
+}
+
+fn enum_names(values: &EnumDescriptor) -> Vec<(u64, String)> {
+    let prefix = format!("{}_", values.name().to_shouty_snake_case());
+    let specified = values.values().filter(|value| value.number() > 0);
+    let named = specified.map(|value| {
+        let name = value.name().trim_start_matches(&prefix).to_lowercase();
+        (value.number().cast_unsigned().into(), name)
+    });
+    named.collect()
+}
+
+/// Returns the name that JSON uses for a field or a key of an error's metadata.
+pub(super) fn standard_name(name: &str) -> String {
+    let replace = |(old, new): (&str, &str)| Some(name.strip_suffix(old)?.to_owned() + new);
+    let replaced = STANDARD_NAMES.into_iter().find_map(replace);
+    replaced.unwrap_or_else(|| name.to_owned())
+}
+
+/// Reads one of the options of `json.proto`.
+pub(super) fn option<T: Message + Default>(options: &DynamicMessage, name: &str) -> Option<T> {
+    let mut extensions = options.extensions();
+    let (_, value) = extensions.find(|(extension, _)| extension.full_name() == name)?;
+    let rule = value.as_message()?.transcode_to();
+    Some(rule.expect("the type was generated from the same file"))
+}
+
+/// Returns the comment above a definition, with each paragraph on one line.
+pub(super) fn comment(file: &FileDescriptor, path: &[i32]) -> String {
+    let source = file.file_descriptor_proto().source_code_info.iter();
+    let mut locations = source.flat_map(|source| &source.location);
+    let location = locations.find(|location| location.path == path);
+    let text = location.map_or("", |location| location.leading_comments());
+    let one_line = |paragraph: &str| paragraph.split_whitespace().collect::<Vec<_>>().join(" ");
+    let paragraphs: Vec<_> = text.split("\n\n").map(one_line).collect();
+    paragraphs.join("\n\n")
+}
