@@ -318,10 +318,13 @@ pub(crate) fn required_password(field: &mut String) -> Result<ClearTextPassword,
 }
 
 /// Parses a request id, by which the server recognizes a repeated request. `None` if the client
-/// sent none.
+/// sent none. It is a UUID, or `key:` followed by an idempotency key.
 pub(crate) fn request_id(field: &str) -> Result<Option<RequestId>, RequestError> {
     if field.is_empty() {
         return Ok(None);
+    }
+    if let Some(key) = field.strip_prefix("key:") {
+        return Ok(Some(RequestId::from_key(key)?));
     }
     Ok(Some(field.parse()?))
 }

@@ -8,8 +8,8 @@ use std::{collections::HashMap, time::Duration};
 
 use quorid_api::{Reason, SHORT_PAGE};
 use quorid_directory::{
-    InvalidAttributeDefinition, InvalidNameReason, InvalidRequestId, InvalidSearchFilter,
-    InvalidSetting, InvalidTokenId, UnknownAttributeError, ValueError,
+    InvalidAttributeDefinition, InvalidIdempotencyKey, InvalidNameReason, InvalidRequestId,
+    InvalidSearchFilter, InvalidSetting, InvalidTokenId, UnknownAttributeError, ValueError,
 };
 use quorid_frontend::links::NO_SMTP_SERVER;
 use quorid_oidc::InvalidOidcIssuerUrl;
@@ -63,6 +63,8 @@ pub enum RequestError {
     #[error(transparent)]
     RequestId(#[from] InvalidRequestId),
     #[error(transparent)]
+    IdempotencyKey(#[from] InvalidIdempotencyKey),
+    #[error(transparent)]
     TokenId(#[from] InvalidTokenId),
     #[error("{0}")]
     PageToken(String),
@@ -110,7 +112,7 @@ impl RequestError {
             Self::PasswordHash(_) => Reason::InvalidPasswordHash,
             Self::AccountName(_) => Reason::InvalidAccountName,
             Self::GroupName(_) => Reason::InvalidGroupName,
-            Self::RequestId(_) => Reason::InvalidRequestId,
+            Self::RequestId(_) | Self::IdempotencyKey(_) => Reason::InvalidRequestId,
             Self::TokenId(_) => Reason::InvalidTokenId,
             Self::PageToken(_) => Reason::InvalidPageToken,
             Self::PageSize(_) | Self::LongPage(_) => Reason::InvalidPageSize,

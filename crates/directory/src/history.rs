@@ -12,6 +12,7 @@
 
 pub(crate) mod change_record;
 pub(crate) mod deleted;
+pub(crate) mod keys;
 pub(crate) mod recorded;
 pub(crate) mod redaction;
 pub(crate) mod restore;

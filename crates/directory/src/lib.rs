@@ -112,6 +112,7 @@ pub use history::{
         ObjectStamps, PasswordEffect,
     },
     deleted::{ExpiringItem, Expiry, OwnershipReason, Tombstone, UsernameReservation},
+    keys::{KeyQueue, QueuedKey},
     recorded::{DirectoryRecord, DirectoryWideChange, HistoryRecord, SettingDiff},
     restore::Restore,
     retention::Retention,
@@ -129,7 +130,9 @@ pub use model::{
         InvalidRule, InvalidSearchFilter, KeyTerm, MemberRule, SearchFilter, Term, TermPosition,
         TextDerivation, WildcardTextPattern, key_variants, normalize_text, searchable_texts,
     },
-    id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId},
+    id::{
+        InvalidIdempotencyKey, InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId,
+    },
     invalid_name::{CharacterError, InvalidNameReason, NameKind},
     name::{FullName, GroupName, Username},
     numbers::NUMBERS_FROM,

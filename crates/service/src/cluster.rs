@@ -8,8 +8,8 @@ mod levels;
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    Action, CommonName, DirectorySetting, HolderName, HolderRevocation, Operation, RequestId,
-    Revision, SettingChange, Time,
+    Action, CommonName, DirectorySetting, HolderName, HolderRevocation, Operation, Rejection,
+    RequestId, Revision, SettingChange, StateView as _, Time,
 };
 use quorid_net::named_server::NamedServer;
 use quorid_node::{
@@ -431,10 +431,32 @@ impl Cluster<'_> {
             issued_until: issued_until.unwrap_or(now).min(latest_allowed),
         };
         let holder = revocation.holder.clone();
-        let operation = Operation::Revoke(revocation);
-        self.service
-            .propose_any(caller, principal, request, operation)
-            .await?;
+        let is_time_derived = issued_until != Some(revocation.issued_until);
+        let propose = |revocation| {
+            let operation = Operation::Revoke(revocation);
+            self.service
+                .propose_any(caller, principal.clone(), request, operation)
+        };
+        let mut result = propose(revocation).await;
+        // A time from the server's clock differs in each attempt, so a retry is recognized only
+        // with the time of the first one.
+        if let Err(ServiceError::Rejected {
+            rejection: Rejection::RequestReused { .. },
+            ..
+        }) = &result
+            && is_time_derived
+        {
+            let stored = self.service.node.read()?.revoked_until(&holder)?;
+            if let Some(issued_until) = stored {
+                let holder = holder.clone();
+                result = propose(HolderRevocation {
+                    holder,
+                    issued_until,
+                })
+                .await;
+            }
+        }
+        result?;
         info!(event = "revoked", %holder, %by, "revoked the certificates of {holder}");
         // This server has already applied the new revocation, so it returns the revocations from
         // its own state without asking the Raft leader.

@@ -14,7 +14,8 @@ use quorid_runtime::turns::{SEARCHES, turn};
 
 use super::{
     AtRevision, Caller, ChangeRequest, DeleteRequest, DirectoryService, ListPage, PAGE_BYTES_MAX,
-    ReadConsistency, ServiceError, VisibleObject, engine::audit::refused,
+    ReadConsistency, ServiceError, VisibleObject,
+    engine::{audit::refused, keys::KeyedRequest},
     model::objects::find_existing,
 };
 
@@ -173,10 +174,15 @@ impl Groups<'_> {
         mut operation: Operation,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         if self.needs_staging(request, &operation)? {
+            let keyed = request.map(|key| KeyedRequest {
+                key,
+                fingerprint: operation.fingerprint(),
+            });
             let members = take_members(&mut operation);
             // Box this rarely used future, so that it does not enlarge the future of every
             // creation.
-            return Box::pin(self.propose_staged(caller, principal, operation, members)).await;
+            let staged = self.propose_staged_once(caller, principal, keyed, operation, members);
+            return Box::pin(staged).await;
         }
         self.service
             .propose(caller, principal, request, operation)

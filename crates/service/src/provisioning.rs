@@ -182,11 +182,19 @@ impl Deliveries<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
         // Authorize before the secret is checked and encrypted, although `control` does it again.
-        self.find(caller, app, protocol).await?;
+        let (_, id) = self.find(caller, app, protocol).await?;
         check_secret(protocol, secret)?;
         let control = Control::SetSecret(self.encrypt(secret)?);
-        self.control(caller, (app, protocol), control, request)
-            .await
+        let status = self
+            .control(caller, (app, protocol), control, request)
+            .await?;
+        self.check_key_reuse(caller, id, request, |target| {
+            target
+                .secrets
+                .first()
+                .is_some_and(|(current, _)| current.as_str() == secret)
+        })?;
+        Ok(status)
     }
 
     /// Sets the header with which a webhook endpoint authenticates the sender. An empty value
@@ -199,7 +207,7 @@ impl Deliveries<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
         // Authorize first, as in `set_secret`.
-        self.find(caller, app, protocol).await?;
+        let (_, id) = self.find(caller, app, protocol).await?;
         let header = normalize_header(header)?;
         let encrypted = if header.is_empty() {
             Vec::new()
@@ -207,8 +215,33 @@ impl Deliveries<'_> {
             self.encrypt(&header)?
         };
         let control = Control::SetHeader(encrypted);
-        self.control(caller, (app, protocol), control, request)
-            .await
+        let status = self
+            .control(caller, (app, protocol), control, request)
+            .await?;
+        self.check_key_reuse(caller, id, request, |target| {
+            target.header.as_str() == header.as_str()
+        })?;
+        Ok(status)
+    }
+
+    /// Fails if a request with an idempotency key was accepted, but the target lacks its secret.
+    /// Fingerprints omit secrets, so a reused key would otherwise report success for any secret.
+    fn check_key_reuse(
+        self,
+        caller: &Caller,
+        id: TargetId,
+        request: Option<RequestId>,
+        has_secret: impl FnOnce(&DecryptedTarget) -> bool,
+    ) -> Result<(), Error> {
+        if let Some(key) = request.filter(RequestId::is_key)
+            && !caller.dry_run
+            && let Some(view) = self.view(id)?
+            && let Ok(target) = self.decrypt_target(&view)?
+            && !has_secret(&target)
+        {
+            return Err(self.service.reused(key).into());
+        }
+        Ok(())
     }
 
     fn encrypt(self, secret: &str) -> Result<Vec<u8>, Error> {

@@ -6,6 +6,7 @@ pub(crate) mod deadline;
 #[cfg(any(test, feature = "model"))]
 pub(crate) mod difference;
 pub(crate) mod dry_run;
+pub(crate) mod keys;
 pub(crate) mod level;
 pub(crate) mod lookups;
 pub(crate) mod membership;

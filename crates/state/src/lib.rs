@@ -48,7 +48,7 @@ use self::{
     accounts::{account_invitation, last_login},
     apps::{assertion, sso},
     authentication::{revocation, token, tokens_by_app, verifier},
-    engine::{deadline, outcome, single_values},
+    engine::{deadline, keys, outcome, single_values},
     groups::{delegation, group_cache::GroupCache, member, rule_cache, staged},
     history::{change, expirations, redaction, tombstone},
     model::{counts, index, object, schema, search_index::SearchIndex, unique},
@@ -116,6 +116,9 @@ const TABLES: StateTableDefinitions = &[
     &site::CERTIFICATES,
     &groups::origins::TABLE,
     &sources::TABLE.raw,
+    &keys::OUTCOMES.raw,
+    &keys::PRIVILEGED.raw,
+    &keys::ORDINARY.raw,
 ];
 
 /// Memory limit of the search index, as a multiple of the cache size. The default fits a million

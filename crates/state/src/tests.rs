@@ -1,5 +1,6 @@
 //! Tests that compare the directory's state on disk with the in-memory model.
 
+mod keys;
 mod levels;
 mod lifecycle;
 mod search_index;
@@ -38,6 +39,16 @@ fn store(folder: &TempDir) -> DirectoryStore {
 
 fn request(number: u64) -> RequestId {
     RequestId::new(Revision(0), number)
+}
+
+/// Like [`command`], but every third number gives an idempotency key.
+fn random_command(number: u8, principal: Principal, operation: Operation) -> Command {
+    let mut command = command(u64::from(number), operation);
+    command.principal = principal;
+    if number.is_multiple_of(3) {
+        command.request = RequestId::from_key(&number.to_string()).expect("a key");
+    }
+    command
 }
 
 fn object_id(number: u8) -> ObjectId {
@@ -270,10 +281,7 @@ proptest! {
         let store = store(&folder);
         let mut memory = MemoryState::new();
         let mut commands = (1..).zip(operations).map(|(index, (number, principal, operation))| {
-            let command = Command {
-                principal,
-                ..command(u64::from(number), operation)
-            };
+            let command = random_command(number, principal, operation);
             (RaftLogPosition { term: 1, index }, command)
         });
         for size in batches.into_iter().cycle() {
@@ -300,10 +308,7 @@ proptest! {
     #[test]
     fn a_decoded_command_equals_the_encoded_one(operations in operations()) {
         for (number, principal, operation) in operations {
-            let command = Command {
-                principal,
-                ..command(u64::from(number), operation)
-            };
+            let command = random_command(number, principal, operation);
             prop_assert_eq!(decode_command(&encode_command(&command)).expect("read"), command);
         }
     }

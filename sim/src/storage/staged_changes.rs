@@ -69,6 +69,7 @@ impl StagedChangeCommandGenerator {
                     expected_version: None,
                     edits: vec![AttributeEdit::group_name(&name)],
                     subgroups: GroupMemberEdits::default(),
+                    fingerprint: None,
                 }));
         }
         let mut kept = add;

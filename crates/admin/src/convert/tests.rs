@@ -230,6 +230,9 @@ fn an_update_of_nothing_is_refused() {
 #[test]
 fn request_ids_are_uuids_that_begin_with_a_revision_or_a_time() {
     assert_eq!(request_id(""), Ok(None));
+    let key = request_id("key:create ana").expect("valid");
+    assert_eq!(key.expect("an id").made_at(), RequestEpoch::Key);
+    assert!(request_id("key:").is_err());
     let made = request_id("00000000-0000-83e8-bcce-b302099a8057").expect("valid");
     let seen = RequestEpoch::Revision(Revision(1000));
     assert_eq!(made.expect("an id").made_at(), seen);

@@ -59,6 +59,16 @@ pub struct Command {
     pub operation: Operation,
 }
 
+impl Command {
+    /// The id under which the outcome of the request is stored.
+    pub fn outcome_id(&self) -> RequestId {
+        if !self.request.is_key() {
+            return self.request;
+        }
+        self.request.scoped_to(&self.principal.actor())
+    }
+}
+
 /// A change of the directory that a command can ask for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(

@@ -27,6 +27,7 @@ use crate::{
     },
     history::{
         deleted::remove_expired,
+        keys::remember_key,
         recorded::HistoryRecord,
         redaction::continue_redaction,
         retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes},
@@ -95,7 +96,7 @@ pub fn decide_with<V: StateView>(
     revision: Revision,
     command: &Command,
 ) -> Result<Decision, V::Error> {
-    if let Some(needed) = command.operation.required_level()
+    if let Some(needed) = command.required_level()
         && needed > view.level()?
         && !is_planted(PlantedBug::FieldIgnored)
     {
@@ -110,7 +111,7 @@ pub fn decide_with<V: StateView>(
     };
 
     // A retry gets the stored outcome, and is not executed again.
-    if let Some(stored) = view.outcome(&command.request)?
+    if let Some(stored) = view.outcome(&command.outcome_id())?
         && !is_planted(PlantedBug::RequestActsAgain)
     {
         let outcome = if stored.fingerprint == fingerprint {
@@ -126,6 +127,7 @@ pub fn decide_with<V: StateView>(
     let age_check = match command.request.made_at() {
         RequestEpoch::Revision(seen) => retention.check_revision(seen, revision),
         RequestEpoch::Time(time) => retention.check_time(time, view.timed_requests_floor()?, now),
+        RequestEpoch::Key => Ok(()),
     };
     if let Err(rejection) = age_check {
         let outcome = to_outcome(Err(rejection));
@@ -181,8 +183,11 @@ fn execute_new_request<V: StateView>(
         }
         Err(ExecutionError::ReadFailed(error)) => return Err(error),
         // This rejection is not stored as the request's outcome: a retry may succeed, for example
-        // with the right password or from a client that has the permission.
-        Err(ExecutionError::Rejected(rejection)) if rejection.may_succeed_later() => {
+        // with the right password or from a client that has the permission. An idempotency
+        // key is free again after any rejection.
+        Err(ExecutionError::Rejected(rejection))
+            if rejection.may_succeed_later() || command.request.is_key() =>
+        {
             let outcome = to_outcome(Err(rejection));
             return Ok(Decision::without_execution(outcome, events));
         }
@@ -201,12 +206,14 @@ fn execute_new_request<V: StateView>(
 
     // Store the outcome and the history record, and remove old ones that need not be kept.
     events.push(StateChangeEvent::OutcomeRecorded {
-        request: command.request,
+        request: command.outcome_id(),
         outcome: outcome.clone(),
     });
     forget_outcomes(retention, view, revision, &mut events)?;
-    if matches!(command.request.made_at(), RequestEpoch::Time(_)) {
-        forget_timed_outcomes(retention, view, &mut events)?;
+    match command.request.made_at() {
+        RequestEpoch::Revision(_) => {}
+        RequestEpoch::Time(_) => forget_timed_outcomes(retention, view, &mut events)?,
+        RequestEpoch::Key => remember_key(retention, view, revision, command, &mut events)?,
     }
     let record_bytes = recorded.as_ref().map_or(0, |record| record.bytes());
     events.extend(recorded.map(|record| StateChangeEvent::ChangeRecorded { revision, record }));

@@ -364,6 +364,8 @@ impl<V: StateView> StateView for Draft<'_, V> {
         outcome(request: &RequestId) -> Option<CommandOutcome>;
         oldest_outcomes(limit: usize) -> Vec<RequestId>;
         outcome_count() -> u64;
+        key_count(queue: crate::KeyQueue) -> u64;
+        oldest_key(queue: crate::KeyQueue) -> Option<crate::QueuedKey>;
         oldest_timed_outcomes(limit: usize) -> Vec<RequestId>;
         timed_requests_floor() -> Time;
         changes_bytes() -> u64;

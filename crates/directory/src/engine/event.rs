@@ -22,6 +22,7 @@ use crate::{
     history::{
         change_record::GroupMemberChange,
         deleted::{Tombstone, UsernameReservation},
+        keys::QueuedKey,
         recorded::HistoryRecord,
     },
     model::{
@@ -380,11 +381,16 @@ pub enum StateChangeEvent {
         /// The outcome that every retry of the request gets.
         outcome: CommandOutcome,
     },
-    /// Removes the stored outcome of a request. From then on, retries of the request are rejected.
+    /// Removes the stored outcome of a request. From then on, retries of the request are rejected,
+    /// or count as new if it has an idempotency key.
     OutcomeForgotten {
         /// Id of the request to which the outcome belongs.
         request: RequestId,
     },
+    /// Appends an idempotency key to its queue.
+    KeyQueued(QueuedKey),
+    /// Removes the oldest idempotency key from its queue.
+    KeyDequeued(QueuedKey),
     /// Raises the time up to which requests with ids of UUID version 7 are rejected as expired.
     TimedRequestsFloorRaised {
         /// New cut-off time, later than the previous one. Requests whose ids contain an earlier

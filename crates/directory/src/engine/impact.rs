@@ -106,6 +106,8 @@ fn revokes_nothing<V: StateView>(
         | StateChangeEvent::ChangeForgotten { .. }
         | StateChangeEvent::OutcomeRecorded { .. }
         | StateChangeEvent::OutcomeForgotten { .. }
+        | StateChangeEvent::KeyQueued(_)
+        | StateChangeEvent::KeyDequeued(_)
         | StateChangeEvent::TimedRequestsFloorRaised { .. }
         | StateChangeEvent::ClockSet { .. } => true,
         _ => false,

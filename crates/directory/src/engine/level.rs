@@ -14,7 +14,7 @@
 use std::fmt;
 
 use crate::{
-    engine::command::Operation,
+    engine::command::{Command, Operation},
     model::{edit::AttributeEdit, schema::Schema},
 };
 
@@ -140,6 +140,8 @@ impl FeatureLevel {
     pub const SAFE_DEFAULTS: Self = Self(16);
     /// A staged change adds the manual origin to accounts and subgroups that are already members.
     pub(crate) const COMMIT_KEEPS_ORIGINS: Self = Self(16);
+    /// Requests can have idempotency keys.
+    pub(crate) const IDEMPOTENCY_KEYS: Self = Self(16);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(16);
 }
@@ -157,12 +159,23 @@ impl fmt::Display for FeatureLevel {
     }
 }
 
+impl Command {
+    /// The level that this command needs, if a server of the previous release cannot execute it.
+    pub fn required_level(&self) -> Option<FeatureLevel> {
+        let is_key = self.request.is_key();
+        let for_key = is_key.then_some(FeatureLevel::IDEMPOTENCY_KEYS);
+        self.operation.required_level().max(for_key)
+    }
+}
+
 impl Operation {
     /// The level that this operation needs, if a server of the previous release cannot execute it.
     pub fn required_level(&self) -> Option<FeatureLevel> {
         let is_new = match self {
             Self::Create { edits, .. } | Self::Change { edits, .. } => has_new_attribute(edits),
-            Self::CommitStaged(commit) => has_new_attribute(&commit.edits),
+            Self::CommitStaged(commit) => {
+                commit.fingerprint.is_some() || has_new_attribute(&commit.edits)
+            }
             Self::AddFirstPasskey(first) => has_new_attribute(&first.edits),
             Self::CreateToken { token, .. } => token
                 .grant

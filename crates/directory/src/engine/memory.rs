@@ -36,6 +36,7 @@ use crate::{
     history::{
         change_record::{ChangeRecord, GroupMemberChange},
         deleted::{ExpiringItem, Expiry, Tombstone, UsernameReservation},
+        keys::{KeyQueue, QueuedKey},
         recorded::HistoryRecord,
         versions::DirectoryHistoryReader,
     },
@@ -86,6 +87,7 @@ pub struct MemoryState {
     reserved: BTreeMap<UsernameReservation, Time>,
     expiries: BTreeSet<Expiry>,
     outcomes: BTreeMap<RequestId, CommandOutcome>,
+    queued_keys: BTreeMap<(KeyQueue, Revision), RequestId>,
     /// Only rises. Request ids that carry a time are checked against it, because the outcomes of
     /// older ones may have been removed.
     timed_requests_floor: Time,
@@ -338,6 +340,16 @@ impl MemoryState {
             StateChangeEvent::OutcomeForgotten { request } => {
                 remove_existing(&mut self.outcomes, request)
             }
+            StateChangeEvent::KeyQueued(key) => {
+                insert_new(
+                    &mut self.queued_keys,
+                    (key.queue, key.revision),
+                    key.request,
+                );
+            }
+            StateChangeEvent::KeyDequeued(key) => {
+                remove_existing(&mut self.queued_keys, &(key.queue, key.revision));
+            }
             StateChangeEvent::TimedRequestsFloorRaised { floor } => {
                 assert!(*floor > self.timed_requests_floor, "the floor only rises");
                 self.timed_requests_floor = *floor;
@@ -503,6 +515,17 @@ impl MemoryState {
     /// Stored outcomes of requests, by request id.
     pub fn outcomes(&self) -> &BTreeMap<RequestId, CommandOutcome> {
         &self.outcomes
+    }
+
+    /// The idempotency keys of a queue, the oldest first.
+    pub fn queued_keys(&self, queue: KeyQueue) -> impl Iterator<Item = QueuedKey> {
+        let all = (queue, Revision(0))..=(queue, Revision(u64::MAX));
+        let keys = self.queued_keys.range(all);
+        keys.map(|(&(queue, revision), &request)| QueuedKey {
+            queue,
+            revision,
+            request,
+        })
     }
 }
 
@@ -878,11 +901,20 @@ impl StateView for MemoryState {
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Infallible> {
-        Ok(self.outcomes.keys().take(limit).copied().collect())
+        let ids = self.outcomes.keys().filter(|id| !id.is_key());
+        Ok(ids.take(limit).copied().collect())
     }
 
     fn outcome_count(&self) -> Result<u64, Infallible> {
-        Ok(self.outcomes.len() as u64)
+        Ok((self.outcomes.len() - self.queued_keys.len()) as u64)
+    }
+
+    fn key_count(&self, queue: KeyQueue) -> Result<u64, Infallible> {
+        Ok(self.queued_keys(queue).count() as u64)
+    }
+
+    fn oldest_key(&self, queue: KeyQueue) -> Result<Option<QueuedKey>, Infallible> {
+        Ok(self.queued_keys(queue).next())
     }
 
     fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Infallible> {

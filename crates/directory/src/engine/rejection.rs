@@ -350,9 +350,7 @@ pub enum Rejection {
         floor: Time,
     },
     /// A different request with the same request id was executed before.
-    #[error(
-        "request ID {request} was already used for a different request; nothing was done: retry with a new request ID"
-    )]
+    #[error("{}", describe_reuse(request))]
     RequestReused {
         /// The request id that two different requests have.
         request: RequestId,
@@ -501,4 +499,17 @@ fn indefinite(kind: ObjectKind) -> &'static str {
         ObjectKind::Group => "a group",
         ObjectKind::Service => "a service account",
     }
+}
+
+fn describe_reuse(request: &RequestId) -> String {
+    if request.is_key() {
+        return "the idempotency key was already used for a different request, or for one whose \
+            secret cannot be shown or compared again; nothing was done this time: check the result \
+            of that request, or use a new key"
+            .to_owned();
+    }
+    format!(
+        "request ID {request} was already used for a different request; nothing was done: retry \
+         with a new request ID"
+    )
 }

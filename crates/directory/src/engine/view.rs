@@ -28,6 +28,7 @@ use crate::{
     history::{
         change_record::{ChangeRecord, GroupMemberChange},
         deleted::{Expiry, Tombstone, UsernameReservation},
+        keys::{KeyQueue, QueuedKey},
         versions::DirectoryHistoryReader,
     },
     model::{
@@ -296,14 +297,22 @@ pub trait StateView: DirectoryHistoryReader {
     /// The used client assertions with the next higher ids, in ascending order, at most `limit`.
     fn assertions_after(&self, id: &TokenId, limit: usize) -> Result<Vec<Assertion>, Self::Error>;
 
-    /// The stored outcome of a request; `None` if it has none.
+    /// The stored outcome of a request; `None` if it has none. An idempotency key is found only
+    /// if it is [scoped](RequestId::scoped_to) to its client.
     fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Self::Error>;
 
     /// The lowest request ids that have a stored outcome, in ascending order, at most `limit`.
+    /// Idempotency keys are left out.
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Self::Error>;
 
-    /// Number of stored outcomes of requests.
+    /// Number of stored outcomes of requests, without those of idempotency keys.
     fn outcome_count(&self) -> Result<u64, Self::Error>;
+
+    /// Number of idempotency keys in a queue.
+    fn key_count(&self, queue: KeyQueue) -> Result<u64, Self::Error>;
+
+    /// The first idempotency key of a queue.
+    fn oldest_key(&self, queue: KeyQueue) -> Result<Option<QueuedKey>, Self::Error>;
 
     /// The lowest request ids of UUID version 7 that have a stored outcome, in ascending order, at
     /// most `limit`.

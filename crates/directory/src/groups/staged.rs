@@ -10,7 +10,7 @@
 
 use crate::{
     engine::{
-        command::{GroupMemberEdits, HashChange, ObjectSelector, Operation},
+        command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, RequestFingerprint},
         event::StateChangeEvent,
         execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
         level::FeatureLevel,
@@ -99,6 +99,9 @@ pub struct StagedChangeCommit {
     pub edits: Vec<AttributeEdit>,
     /// Members that were not staged, because they are groups.
     pub subgroups: GroupMemberEdits,
+    /// Fingerprint of the whole change, if its request has an idempotency key. That of the commit
+    /// alone would omit the staged members, and differ in each retry.
+    pub fingerprint: Option<RequestFingerprint>,
 }
 
 impl StagedChangeCommit {

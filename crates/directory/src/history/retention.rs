@@ -3,7 +3,8 @@
 //! The *outcome* of a request is stored so that a retry gets the same answer, instead of being
 //! executed again. A request id begins with the highest revision that its client had seen. Old
 //! clients send *timed* ids (UUID version 7), which begin with a time instead. A request whose
-//! outcome may have been removed is rejected as expired.
+//! outcome may have been removed is rejected as expired. Idempotency keys have their own rules,
+//! in [`keys`](super::keys).
 
 use crate::{
     engine::{
@@ -36,6 +37,8 @@ pub struct Retention {
     /// Maximum number of stored outcomes. Above it, the oldest outcomes of requests with timed ids
     /// are removed.
     pub outcomes_max: u64,
+    /// Number of later keys in its queue for which an idempotency key is remembered.
+    pub later_keys_max: u64,
     /// How far the time in a timed request id may be ahead of the directory's clock, in ms.
     pub ahead_max_ms: u64,
     /// Maximum age of history records in ms. The directory's settings can only lower it.
@@ -65,6 +68,7 @@ impl Retention {
         behind_max_ms: 10_000,
         forgotten_max: 4,
         outcomes_max: 2 * 262_144,
+        later_keys_max: 262_144,
         ahead_max_ms: 300_000,
         history_ms: u64::MAX,
         history_bytes: u64::MAX,
@@ -119,8 +123,8 @@ pub(crate) fn forget_outcomes<V: StateView>(
     let oldest_kept = retention.oldest_accepted(revision);
     let is_expired = |request: &RequestId| match request.made_at() {
         RequestEpoch::Revision(seen) => seen < oldest_kept,
-        // See `forget_timed_outcomes`.
-        RequestEpoch::Time(_) => false,
+        // See `forget_timed_outcomes` and `remember_key`.
+        RequestEpoch::Time(_) | RequestEpoch::Key => false,
     };
     // Usually no outcome of a request has expired, so only the oldest one is read first.
     if !view.oldest_outcomes(1)?.iter().any(is_expired) {

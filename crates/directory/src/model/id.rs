@@ -3,13 +3,17 @@
 use std::fmt;
 use std::str::FromStr;
 
+use sha2::{Digest as _, Sha256};
 use uuid::{Uuid, Variant};
 
-use crate::model::{Revision, Time};
+use crate::model::{ChangeAuthor, Revision, Time};
 
 const EXAMPLE: &str = "01890a5d-ac96-774b-bcce-b302099a8057";
 /// An example of a request id. It contains the revision 1,000.
 const EXAMPLE_REQUEST: &str = "00000000-0000-83e8-bcce-b302099a8057";
+/// UUID version of the request ids that stand for idempotency keys. RFC 9562 does not assign it.
+const KEY_VERSION: u8 = 15;
+const KEY_BYTES_MAX: usize = 255;
 
 /// Id of an account or a group: a UUID that never changes and is never reused.
 ///
@@ -71,6 +75,10 @@ pub struct InvalidObjectId(#[from] InvalidUuid);
 /// clock. They sort after all UUIDs of version 8, because of their first 48 bits. In version 8,
 /// these are the revision without its lower 12 bits: less than 2^40, as no log has 2^52 entries. In
 /// version 7, they are at least 2^40, as times before [`EARLIEST`](Self::EARLIEST) are rejected.
+///
+/// A client can send any text as an *idempotency key* instead. The id is then a hash of that text,
+/// so neither the log nor the state contains the names that keys often have. Unlike a UUID, a key
+/// can be guessed: knowing it proves nothing about the client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId([u8; 16]);
 
@@ -81,6 +89,8 @@ pub enum RequestEpoch {
     Revision(Revision),
     /// Time on the client's clock (in a UUID of version 7).
     Time(Time),
+    /// An idempotency key has neither.
+    Key,
 }
 
 impl RequestId {
@@ -106,8 +116,48 @@ impl RequestId {
         )
     }
 
-    /// Converts 16 bytes to a request id. They must be a UUID of version 7 or 8.
+    /// Converts an idempotency key to a request id.
+    pub fn from_key(key: &str) -> Result<Self, InvalidIdempotencyKey> {
+        if !(1..=KEY_BYTES_MAX).contains(&key.len()) {
+            return Err(InvalidIdempotencyKey(key.len()));
+        }
+        let hash = Sha256::new_with_prefix(b"quorid key\n");
+        Ok(Self::from_hash(hash.chain_update(key)))
+    }
+
+    /// The id under which the outcome of this client's request is stored. Each client has its own
+    /// idempotency keys, whichever credentials it uses. A UUID is the same for all clients.
+    #[must_use]
+    pub fn scoped_to(self, client: &ChangeAuthor) -> Self {
+        if !self.is_key() {
+            return self;
+        }
+        let hash = Sha256::new_with_prefix(b"quorid scoped key\n").chain_update(self.0);
+        Self::from_hash(match client {
+            ChangeAuthor::Unauthenticated => hash.chain_update([0]),
+            ChangeAuthor::Admin(name) => hash.chain_update([1]).chain_update(name.as_str()),
+            ChangeAuthor::Account(id) => hash.chain_update([2]).chain_update(id.as_bytes()),
+        })
+    }
+
+    fn from_hash(hash: Sha256) -> Self {
+        let digest = hash.finalize();
+        let mut bytes = *digest.first_chunk::<16>().expect("SHA-256 gives 32 bytes");
+        bytes[6] = (KEY_VERSION << 4) | (bytes[6] & 0xf);
+        Self(bytes)
+    }
+
+    /// Whether the id stands for an idempotency key.
+    pub const fn is_key(&self) -> bool {
+        self.0[6] >> 4 == KEY_VERSION
+    }
+
+    /// Converts 16 stored bytes to a request id. They must be a UUID of version 7 or 8, or stand
+    /// for an idempotency key.
     pub fn from_bytes(bytes: [u8; 16]) -> Result<Self, InvalidRequestId> {
+        if Self(bytes).is_key() {
+            return Ok(Self(bytes));
+        }
         Self::from_uuid(Uuid::from_bytes(bytes))
     }
 
@@ -135,6 +185,9 @@ impl RequestId {
 
     /// The revision or time at which the client generated the request id.
     pub const fn made_at(&self) -> RequestEpoch {
+        if self.is_key() {
+            return RequestEpoch::Key;
+        }
         let [a, b, c, d, e, f, g, h, ..] = self.0;
         let high_bits = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
         // The 48 bits before the version field are a time, or the upper bits of a revision whose
@@ -166,9 +219,15 @@ impl FromStr for RequestId {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid request ID: {0}; a request ID is a version 8 UUID that begins with the last revision \
-     seen, such as {EXAMPLE_REQUEST}; generate one for each request, and reuse it for retries"
+     seen, such as {EXAMPLE_REQUEST}; generate one for each request, and reuse it for retries; \
+     or send `key:` followed by any text"
 )]
 pub struct InvalidRequestId(#[from] InvalidUuid);
+
+/// Error for an idempotency key that is empty or too long.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the idempotency key has {0} bytes; use 1 to {KEY_BYTES_MAX}")]
+pub struct InvalidIdempotencyKey(usize);
 
 /// Reason why a text or bytes are not a valid UUID.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

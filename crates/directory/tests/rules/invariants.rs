@@ -25,6 +25,7 @@ const SMALL: Retention = Retention {
     behind_max_ms: 10,
     forgotten_max: 2,
     outcomes_max: 10,
+    later_keys_max: 3,
     ahead_max_ms: 10,
     history_ms: 100,
     history_bytes: 1500,
@@ -322,6 +323,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::ChangeRecorded { .. }
         | StateChangeEvent::ChangeForgotten { .. }
         | StateChangeEvent::OutcomeForgotten { .. }
+        | StateChangeEvent::KeyQueued(_)
+        | StateChangeEvent::KeyDequeued(_)
         | StateChangeEvent::TimedRequestsFloorRaised { .. }
         | StateChangeEvent::LastLoginStored { .. }
         | StateChangeEvent::LastLoginRemoved { .. }

@@ -21,6 +21,7 @@ mod holds;
 mod inactivity;
 mod invariants;
 mod invitations;
+mod keys;
 mod last_logins;
 mod levels;
 mod locks;

@@ -45,6 +45,7 @@ pub(crate) fn commit(change: u64, group: u8, earlier_steps: u32) -> StagedChange
         expected_version: None,
         edits: Vec::new(),
         subgroups: GroupMemberEdits::default(),
+        fingerprint: None,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Checks an account's password for a client, and hashes new passwords.
 
 use quorid_directory::{
-    AttributeEdit, AttributeValue, ClearTextPassword, DirectoryObject, LOGIN_NAME, MAIL,
+    AttributeEdit, AttributeValue, ClearTextPassword, DirectoryObject, LOGIN_NAME, MAIL, ObjectId,
     ObjectSelector, ObjectView as _, PasswordContext, PlantedBug, Principal, REAL_NAME,
     StateView as _, StoredHash, has_second_factor, is_planted,
 };
@@ -180,5 +180,20 @@ impl Passwords<'_> {
         let usernames = context.usernames.join(" ");
         let scope = caller.scope(usernames.as_bytes());
         Ok(self.state.passwords.hash(password, priority, scope).await?)
+    }
+
+    /// Whether a password matches a hash that the client has set itself. This is not a login, so a
+    /// mismatch does not count as a failure.
+    pub(crate) async fn matches(
+        self,
+        caller: &Caller,
+        account: ObjectId,
+        password: ClearTextPassword,
+        hash: Option<StoredHash>,
+    ) -> Result<bool, ServiceError> {
+        let priority = PasswordHashPriority::for_new_password(&caller.address);
+        let scope = caller.scope(account.as_bytes());
+        let passwords = &self.state.passwords;
+        Ok(passwords.verify(password, hash, priority, scope).await?)
     }
 }

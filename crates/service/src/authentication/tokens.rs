@@ -242,7 +242,7 @@ impl Tokens<'_> {
     /// Detects a client that used a token to revoke this same token, and repeats the request
     /// because the first response was lost. Returns the principal of the revoked token. This is
     /// safe: only the client knows the request id, and the retry only returns the first answer
-    /// again.
+    /// again. An idempotency key is not secret, and does not qualify.
     fn self_revoked_principal(
         self,
         caller: &Caller,
@@ -253,7 +253,7 @@ impl Tokens<'_> {
             return Ok(None);
         };
         let view = self.service.node.read()?;
-        if caller.admin.is_some() || view.token(&token.id)?.is_some() {
+        if request.is_key() || caller.admin.is_some() || view.token(&token.id)?.is_some() {
             return Ok(None);
         }
         let outcome = view.outcome(&request)?;

@@ -4,8 +4,8 @@
 //! entries of the Raft log, whether its disk has space or not.
 
 use quorid_directory::{
-    AttributeEdit, AttributeValue, EditAction, Operation, PlantedBug, RequestId, StateView as _,
-    delegation, is_planted, providers::Step,
+    AttributeEdit, AttributeValue, EditAction, Operation, PlantedBug, RequestId, delegation,
+    is_planted, providers::Step,
 };
 
 use crate::{Caller, DirectoryService, ServiceError};
@@ -72,7 +72,7 @@ impl DirectoryService {
             self.node
                 .wait_log_applied_anywhere(caller.if_not_leader)
                 .await?;
-            if self.node.read()?.outcome(&request)?.is_some() {
+            if self.stored_outcome(caller, request).await?.is_some() {
                 return Ok(());
             }
         }

@@ -20,7 +20,7 @@ use quorid_node::IfNotLeader;
 use quorid_runtime::turns::{SEARCHES, turn};
 use tracing::{debug, info};
 
-use crate::{AtRevision, Caller, Groups, ServiceError, VisibleObject};
+use crate::{AtRevision, Caller, Groups, ServiceError, VisibleObject, engine::keys::KeyedRequest};
 
 /// Maximum number of members that are added and removed without staging. Members that are groups
 /// are never staged, so this also limits how many of them one change may have.
@@ -37,15 +37,15 @@ const SAMPLE_SIZE: usize = 16;
 const OPEN_IDLE_MAX_MS: u64 = 60_000;
 
 impl Groups<'_> {
-    /// Whether the members of an operation are staged. Those of a request with an id never are,
-    /// because the id identifies one command. Only gRPC has request ids, and its messages are
-    /// limited to 64 KiB.
+    /// Whether the members of an operation are staged. Those of a request with a UUID never are,
+    /// because it identifies one command. Only gRPC has such ids, and its messages are limited to
+    /// 64 KiB. An idempotency key identifies the commit.
     pub(crate) fn needs_staging(
         self,
         request: Option<RequestId>,
         operation: &Operation,
     ) -> Result<bool, ServiceError> {
-        if request.is_some() {
+        if request.is_some_and(|request| !request.is_key()) {
             return Ok(false);
         }
         let (added, removed) = added_and_removed(operation);
@@ -77,11 +77,41 @@ impl Groups<'_> {
         Ok(groups / SAMPLE_SIZE)
     }
 
-    /// Stages `members`, commits them with the creation or change of their group, and settles them.
-    pub(crate) async fn propose_staged(
+    /// Runs [`propose_staged`](Self::propose_staged), unless an earlier attempt of the request has
+    /// been committed.
+    pub(crate) async fn propose_staged_once(
         self,
         caller: &Caller,
         principal: Principal,
+        keyed: Option<KeyedRequest>,
+        without_members: Operation,
+        members: GroupMemberEdits,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        let first_response = || match keyed {
+            Some(keyed) => self.service.first_response(caller, &principal, keyed),
+            None => Ok(None),
+        };
+        if let Some(response) = first_response()? {
+            return Ok(response);
+        }
+        let result = self
+            .propose_staged(caller, principal.clone(), keyed, without_members, members)
+            .await;
+        // An attempt that was applied meanwhile has taken the group's name or changed its version.
+        if matches!(result, Err(ServiceError::Rejected { .. }))
+            && let Some(response) = first_response()?
+        {
+            return Ok(response);
+        }
+        result
+    }
+
+    /// Stages `members`, commits them with the creation or change of their group, and settles them.
+    async fn propose_staged(
+        self,
+        caller: &Caller,
+        principal: Principal,
+        keyed: Option<KeyedRequest>,
         without_members: Operation,
         members: GroupMemberEdits,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
@@ -110,9 +140,10 @@ impl Groups<'_> {
         // The more groups the new members are in already, the fewer of them one step adds.
         let additions_per_step = STEP_MEMBERSHIPS / self.groups_per_member(&accounts.add)?.max(1);
         let batches = batches_of(accounts, additions_per_step.clamp(1, STEP_MEMBERS));
-        let commit = commit_of(step, without_members, subgroups);
+        let commit = commit_of(step, without_members, subgroups, keyed);
+        let key = keyed.map(|keyed| keyed.key);
         let committed = self
-            .stage_and_commit(caller, &principal, batches, commit)
+            .stage_and_commit(caller, &principal, key, batches, commit)
             .await;
         // A dry run has staged nothing. After `Unavailable`, the commit may or may not be applied,
         // so `finish_interrupted_changes` cleans up later.
@@ -140,6 +171,7 @@ impl Groups<'_> {
         self,
         caller: &Caller,
         principal: &Principal,
+        key: Option<RequestId>,
         batches: Vec<GroupMemberEdits>,
         mut commit: StagedChangeCommit,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
@@ -161,7 +193,7 @@ impl Groups<'_> {
         } else {
             Operation::CommitStaged(commit)
         };
-        self.propose_when_settled(caller, principal.clone(), None, operation)
+        self.propose_when_settled(caller, principal.clone(), key, operation)
             .await
     }
 
@@ -272,6 +304,7 @@ fn commit_of(
     step: StagedChangeStep,
     operation: Operation,
     subgroups: GroupMemberEdits,
+    keyed: Option<KeyedRequest>,
 ) -> StagedChangeCommit {
     #[allow(
         clippy::wildcard_enum_match_arm,
@@ -292,5 +325,6 @@ fn commit_of(
         expected_version,
         edits,
         subgroups,
+        fingerprint: keyed.map(|keyed| keyed.fingerprint),
     }
 }

@@ -82,10 +82,19 @@ impl History<'_> {
         self.service.check_before_proposal(caller, request).await?;
         self.service.refresh_permissions(caller).await?;
         let found = self.service.node.read()?.find_deleted(&target)?;
-        let action = match &found {
-            Ok(tombstone) => Action::Restore(&tombstone.object),
+        // An earlier attempt of the request may have restored the object.
+        let mut restored = None;
+        if let Some(key) = request.filter(RequestId::is_key)
+            && found.is_err()
+            && self.service.stored_outcome(caller, key).await?.is_some()
+        {
+            restored = self.service.node.read()?.find(&target)?.ok();
+        }
+        let action = match (&found, &restored) {
+            (Ok(tombstone), _) => Action::Restore(&tombstone.object),
+            (Err(_), Some(object)) => Action::Restore(object),
             // Only clients that may read the history learn that there is no such deleted object.
-            Err(_) => Action::ReadHistory(None),
+            (Err(_), None) => Action::ReadHistory(None),
         };
         let is_open = self.service.access.anonymous_can_write();
         let what = "restoring a deleted object";

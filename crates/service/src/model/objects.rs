@@ -5,8 +5,8 @@
 
 use quorid_directory::{
     Action, AttributeEdit, DirectoryObject, HashChange, LOGIN_NAME, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema, SchemaViolation,
-    app::App, is_oauth_client,
+    ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Schema,
+    SchemaViolation, app::App, is_oauth_client,
 };
 use quorid_runtime::{access::AccessDenied, seams::BoxFuture};
 use quorid_state::ReadView;
@@ -15,6 +15,7 @@ use quorid_storage::Fault;
 use crate::{
     AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups,
     Objects, PasswordChange, ReadConsistency, ServiceError, VisibleObject,
+    engine::keys::{PasswordComparison, RequestedPassword},
     permissions::{
         account_authorization::{AccountChange, Authorization},
         visibility::Visibility,
@@ -27,7 +28,7 @@ impl<'a> Objects<'a> {
     pub fn create(
         self,
         caller: &'a Caller,
-        new: CreateRequest,
+        mut new: CreateRequest,
     ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
         Box::pin(async move {
             let action = Action::Create(new.kind, &new.edits);
@@ -55,7 +56,7 @@ impl<'a> Objects<'a> {
                 id: self.new_object_id(),
                 kind: new.kind,
                 edits: new.edits,
-                verifier: new.verifier,
+                verifier: new.verifier.clone(),
                 members: new.members,
             };
             // Hashing is expensive, so a request that cannot succeed is refused before it.
@@ -66,7 +67,7 @@ impl<'a> Objects<'a> {
                 .check_growth(caller, new.request, &operation)
                 .await?;
             // The operation is always a `Create`. It was built before the hash, for `check_growth`.
-            if let Some(password) = new.password
+            if let Some(password) = &new.password
                 && let Operation::Create {
                     verifier, edits, ..
                 } = &mut operation
@@ -74,20 +75,39 @@ impl<'a> Objects<'a> {
                 let hash = self
                     .service
                     .passwords()
-                    .hash_new_password(caller, password, None, edits)
+                    .hash_new_password(caller, password.clone(), None, edits)
                     .await?;
+                new.verifier = Some(hash.clone());
                 *verifier = Some(hash);
             }
             if is_group {
-                self.service
+                return self
+                    .service
                     .groups()
                     .propose_with_members(caller, principal, new.request, operation)
-                    .await
-            } else {
-                self.service
-                    .propose(caller, principal, new.request, operation)
-                    .await
+                    .await;
             }
+            let created = self
+                .service
+                .propose(caller, principal, new.request, operation)
+                .await?;
+            if let Some(key) = new.request.filter(RequestId::is_key)
+                && let Some(hash) = &new.verifier
+                && !caller.dry_run
+            {
+                let requested = RequestedPassword {
+                    account: created.value.object.id,
+                    revision: created.revision,
+                    hash,
+                    text: new.password.as_ref(),
+                };
+                // The user may have replaced the initial password, which leaves the creation valid.
+                let comparison = self.service.compare_password(caller, requested).await?;
+                if comparison == PasswordComparison::Different {
+                    return Err(self.service.reused(key));
+                }
+            }
+            Ok(created)
         })
     }
 
@@ -151,10 +171,32 @@ impl<'a> Objects<'a> {
                 self.check_app_options(caller, &authorization.principal, operation())
                     .await?;
             }
-            self.service
+            let changed = self
+                .service
                 .permissions()
                 .propose_account_change(caller, &account_change, authorization.principal, operation)
-                .await
+                .await?;
+            if let Some(key) = change.request.filter(RequestId::is_key)
+                && let HashChange::Set(hash) = &verifier
+                && !caller.dry_run
+            {
+                let requested = RequestedPassword {
+                    account: changed.value.object.id,
+                    revision: changed.revision,
+                    hash,
+                    text: match &change.password {
+                        PasswordChange::Set(text) => Some(text),
+                        PasswordChange::SetVerifier(_)
+                        | PasswordChange::Keep
+                        | PasswordChange::Remove => None,
+                    },
+                };
+                let comparison = self.service.compare_password(caller, requested).await?;
+                if comparison != PasswordComparison::Same {
+                    return Err(self.service.reused(key));
+                }
+            }
+            Ok(changed)
         })
     }
 

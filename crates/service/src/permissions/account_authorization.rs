@@ -21,6 +21,9 @@
 //! The replicated rules compare a fingerprint of the request, so a retry with other content is
 //! refused. A rejected request has changed nothing, so its retry is checked like a new request.
 //!
+//! An idempotency key can be guessed, so its retry must always authenticate. Only the new password
+//! is accepted in place of the replaced one.
+//!
 //! # Missing accounts
 //!
 //! If the account does not exist, a request with an id is still proposed, so that the error comes
@@ -30,9 +33,9 @@
 //! other attempts.
 
 use quorid_directory::{
-    Action, AttributeEdit, ClearTextPassword, DirectoryObject, Effect, ObjectChangeKind, ObjectId,
-    ObjectSelector, Operation, Principal, Rejection, RequestId, Revision, StateView as _,
-    StoredHash, is_privileged,
+    Action, AttributeEdit, ChangeAuthor, ClearTextPassword, DirectoryObject, Effect,
+    ObjectChangeKind, ObjectId, ObjectSelector, Operation, Principal, Rejection, RequestId,
+    Revision, StateView as _, StoredHash, is_privileged,
 };
 use quorid_passwords::PasswordHashPriority;
 use quorid_runtime::access::AccessDenied;
@@ -152,7 +155,11 @@ impl Permissions<'_> {
         }
         self.service.read_barrier(caller).await?;
         let (account, verifier, is_retry) = match self.load_change_target(requested)? {
-            Target::Exists(account, verifier) => (account, verifier, false),
+            Target::Exists(account, verifier) => {
+                let is_retry = verifier.is_some()
+                    && self.repeats_password_change(caller, requested, &account)?;
+                (account, verifier, is_retry)
+            }
             Target::AlreadyExecuted(account, verifier) => (account, verifier, true),
             Target::Missing(rejection, revision) => {
                 let principal = self
@@ -273,11 +280,34 @@ impl Permissions<'_> {
         Ok(requested.current_password)
     }
 
-    /// Looks up the account of a request. If the request id has already changed or deleted an
+    /// Whether the account has set its current password itself, by a request with the same
+    /// idempotency key, and the client tries to prove the password again.
+    fn repeats_password_change(
+        self,
+        caller: &Caller,
+        requested: &AccountChange<'_>,
+        account: &DirectoryObject,
+    ) -> Result<bool, ServiceError> {
+        let Some(key) = requested.request.filter(RequestId::is_key) else {
+            return Ok(false);
+        };
+        if !matches!(requested.password, PasswordChange::Set(_))
+            || !account.may_log_in(self.service.clock.now())
+            || self.sent_password(caller, requested, account)?.is_none()
+        {
+            return Ok(false);
+        }
+        let id = key.scoped_to(&ChangeAuthor::Account(account.id));
+        let outcome = self.service.node.read()?.outcome(&id)?;
+        Ok(outcome.is_some_and(|outcome| account.password_version == Some(outcome.revision)))
+    }
+
+    /// Looks up the account of a request. If the request's UUID has already changed or deleted an
     /// object, the request is a retry, and the account comes from the stored outcome.
     fn load_change_target(self, requested: &AccountChange<'_>) -> Result<Target, ServiceError> {
         let view = self.service.node.read()?;
         if let Some(request) = &requested.request
+            && !request.is_key()
             && let Some(outcome) = view.outcome(request)?
             && let Ok(Effect::Object(change)) = outcome.result
             && change.change_kind != ObjectChangeKind::Created
@@ -355,7 +385,11 @@ impl Permissions<'_> {
         rejection: Rejection,
         revision: Revision,
     ) -> Result<Principal, ServiceError> {
-        let reader = if self.service.access.anonymous_can_read() {
+        // The first attempt may have deleted or renamed the account. The outcome of a key is found
+        // only under the client's own identity.
+        let has_key = requested.request.is_some_and(|request| request.is_key());
+        let needs_identity = has_key && caller.login.is_some();
+        let reader = if self.service.access.anonymous_can_read() && !needs_identity {
             Principal::Unauthenticated
         } else {
             self.authenticate_reader(caller, requested, None).await?
@@ -363,7 +397,7 @@ impl Permissions<'_> {
         if requested.request.is_none() {
             return Err(ServiceError::rejected(rejection, revision));
         }
-        if self.service.access.anonymous_can_write() {
+        if self.service.access.anonymous_can_write() && !needs_identity {
             return Ok(Principal::Unauthenticated);
         }
         // If the account existed, the server would check this password now. A check without a

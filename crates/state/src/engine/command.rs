@@ -19,15 +19,16 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     encode_command_for(command, FeatureLevel::BASE)
 }
 
-/// Encodes a command with the feature level that a directory must have to execute it: the
-/// operation's `required_level`, or `default_level` if it has none. The command that raises the
+/// Encodes a command with the feature level that a directory must have to execute it: its
+/// `required_level`, or `default_level` if it has none. The command that raises the
 /// level is valid at every level.
 pub fn encode_command_for(command: &Command, default_level: FeatureLevel) -> Vec<u8> {
-    let level = if matches!(command.operation, Operation::RaiseLevel { .. }) {
+    let default_level = if matches!(command.operation, Operation::RaiseLevel { .. }) {
         FeatureLevel::BASE
     } else {
-        command.operation.required_level().unwrap_or(default_level)
+        default_level
     };
+    let level = command.required_level().unwrap_or(default_level);
     // An `Operation::Change` of nothing but members is stored as the message `Members`. The `load`
     // arms of `Operation` below turn it back into a `Change`.
     let operation = match command.operation.as_members_only() {

@@ -4,11 +4,12 @@
 //! Lookups in the model cannot fail, so their results are unpacked with a plain `let Ok(..)`.
 
 use quorid_directory::{
-    DirectoryHistoryReader as _, DirectorySetting, MemoryState, ObjectView as _, StateView as _,
+    DirectoryHistoryReader as _, DirectorySetting, KeyQueue, MemoryState, ObjectView as _,
+    StateView as _,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
-use super::deadline;
+use super::{deadline, keys};
 use crate::{
     ReadView,
     accounts::{account_invitation, last_login},
@@ -179,6 +180,11 @@ impl ReadView {
         for (request, outcome) in model.outcomes() {
             let matches = self.outcome(request)?.as_ref() == Some(outcome);
             ensure(matches, "an outcome differs")?;
+        }
+        for queue in [KeyQueue::Privileged, KeyQueue::Ordinary] {
+            let stored = keys::table(queue).all(self.rows())?;
+            let expected = model.queued_keys(queue).map(|key| key.request);
+            ensure(expected.eq(stored), "the queued idempotency keys differ")?;
         }
         self.compare_history(model)
     }

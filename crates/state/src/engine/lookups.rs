@@ -203,7 +203,10 @@ macro_rules! uncached_lookups {
                 -> Option<quorid_directory::BackchannelLogout> = sso::find_notice;
             assertion(id: &TokenId) -> Option<quorid_directory::Assertion>
                 = $crate::apps::assertion::find;
-            outcome(request: &RequestId) -> Option<CommandOutcome> = outcome::TABLE.get;
+            outcome(request: &RequestId) -> Option<CommandOutcome> = outcome::find;
+            key_count(queue: quorid_directory::KeyQueue) -> u64 = $crate::engine::keys::count;
+            oldest_key(queue: quorid_directory::KeyQueue) -> Option<quorid_directory::QueuedKey>
+                = $crate::engine::keys::oldest;
             oldest_timed_outcomes(limit: usize) -> Vec<RequestId> = outcome::oldest_timed;
         }
     };

@@ -10,9 +10,10 @@ use quorid_storage::{
     Fault, IntoStorageFault as _, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
+use super::keys;
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
-    field::{missing, request_id, sixteen},
+    field::{ensure_valid, missing, request_id, sixteen},
     model::object,
     proto,
     scan::first_rows,
@@ -24,9 +25,22 @@ pub(crate) const TABLE: Table<RequestId, CommandOutcome> =
     Table::new(15, "outcomes", decode, check_row).with_shape(TableKeyValueTypes::IdToBytes);
 
 fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    request_id(key)?;
     decode(value)?;
-    Ok(())
+    ensure_valid(
+        !request_id(key)?.is_key(),
+        "an idempotency key is among the UUIDs",
+    )
+}
+
+/// The stored outcome of a request, with any kind of id.
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    request: &RequestId,
+) -> Result<Option<CommandOutcome>, Fault> {
+    if request.is_key() {
+        return keys::OUTCOMES.get(rows, request);
+    }
+    TABLE.get(rows, request)
 }
 
 /// Ids of the oldest requests that have a stored outcome, at most `limit`.

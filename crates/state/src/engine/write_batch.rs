@@ -24,7 +24,7 @@ use quorid_storage::{
 
 use super::{
     command::PartlyDecodedLogCommand,
-    deadline,
+    deadline, keys,
     lookups::uncached_lookups,
     outcome,
     single_values::{
@@ -524,6 +524,18 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 self.level = *to;
                 self.level_changed = true;
                 Ok(())
+            }
+            StateChangeEvent::KeyQueued(key) => {
+                keys::table(key.queue).put(self.batch, &key.revision, &key.request)
+            }
+            StateChangeEvent::KeyDequeued(key) => {
+                keys::table(key.queue).remove(self.batch, &key.revision)
+            }
+            StateChangeEvent::OutcomeRecorded { request, outcome } if request.is_key() => {
+                keys::OUTCOMES.put(self.batch, request, outcome)
+            }
+            StateChangeEvent::OutcomeForgotten { request } if request.is_key() => {
+                keys::OUTCOMES.remove(self.batch, request)
             }
             StateChangeEvent::OutcomeRecorded { request, outcome } => {
                 outcome::TABLE.put(self.batch, request, outcome)?;

@@ -158,4 +158,4 @@ stored_oneof! {
 
 stored_struct! { StagedChangeStep as StagedStep, required as "step" { change, group, earlier_steps } }
 
-stored_struct! { StagedChangeCommit as CommitStaged { step, creates_group, expected_version, edits, subgroups } }
+stored_struct! { StagedChangeCommit as CommitStaged { step, creates_group, expected_version, edits, subgroups, fingerprint } }

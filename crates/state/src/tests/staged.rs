@@ -95,6 +95,7 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
             expected_version: None,
             edits: Vec::new(),
             subgroups: GroupMemberEdits::default(),
+            fingerprint: None,
         }),
         Operation::FinishStaged { change },
         Operation::FinishStaged { change },

@@ -316,6 +316,8 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::Revoked(_)
             | StateChangeEvent::AttributeDefined(_)
             | StateChangeEvent::OutcomeForgotten { .. }
+            | StateChangeEvent::KeyQueued(_)
+            | StateChangeEvent::KeyDequeued(_)
             | StateChangeEvent::TimedRequestsFloorRaised { .. }
             | StateChangeEvent::ClockSet { .. } => {}
         }

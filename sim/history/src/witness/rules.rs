@@ -94,6 +94,8 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::ChangeRecorded { .. }
             | StateChangeEvent::ChangeForgotten { .. }
             | StateChangeEvent::OutcomeForgotten { .. }
+            | StateChangeEvent::KeyQueued(_)
+            | StateChangeEvent::KeyDequeued(_)
             | StateChangeEvent::TimedRequestsFloorRaised { .. }
             | StateChangeEvent::ClockSet { .. } => return None,
         })

@@ -45,16 +45,23 @@ impl Command {
     /// retry, so it excludes the time, the ids that servers generate, the client's identity and
     /// address, and the password hash with its random salt.
     pub fn fingerprint(&self) -> RequestFingerprint {
+        self.operation.fingerprint()
+    }
+}
+
+impl Operation {
+    /// The [fingerprint](Command::fingerprint) of a command with this operation.
+    pub fn fingerprint(&self) -> RequestFingerprint {
         let mut hash = RequestFieldHasher::new();
         // A change of members alone was once an operation of its own, and keeps its tag.
-        if let Some(change) = self.operation.as_members_only() {
+        if let Some(change) = self.as_members_only() {
             hash.tag(4).selector(change.group);
             hash.version(change.expected_version)
                 .members(change.members);
             return hash.finish();
         }
         // The first tag identifies the operation. A new operation takes an unused number.
-        match &self.operation {
+        match self {
             Operation::Create {
                 id: _,
                 kind,
@@ -91,6 +98,9 @@ impl Command {
                 hash.tag(27).staged_step(step).members(members)
             }
             Operation::CommitStaged(commit) => {
+                if let Some(fingerprint) = commit.fingerprint {
+                    return fingerprint;
+                }
                 hash.tag(28)
                     .staged_step(&commit.step)
                     .flag(commit.creates_group);

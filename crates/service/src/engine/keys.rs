@@ -1,0 +1,108 @@
+//! Retries of requests with an idempotency key that the state machine alone cannot recognize.
+
+use quorid_directory::{
+    ChangeAuthor, ClearTextPassword, CommandOutcome, Effect, ObjectId, ObjectView as _, Principal,
+    Rejection, RequestFingerprint, RequestId, Revision, StateView as _, StoredHash,
+};
+
+use crate::{AtRevision, Caller, DirectoryService, ServiceError, VisibleObject};
+
+/// A request with an idempotency key that takes several commands.
+#[derive(Clone, Copy)]
+pub(crate) struct KeyedRequest {
+    pub(crate) key: RequestId,
+    /// Fingerprint of the request as a single command.
+    pub(crate) fingerprint: RequestFingerprint,
+}
+
+/// The password that an accepted request has asked for.
+pub(crate) struct RequestedPassword<'a> {
+    pub(crate) account: ObjectId,
+    /// Revision of the request's outcome.
+    pub(crate) revision: Revision,
+    pub(crate) hash: &'a StoredHash,
+    /// `None` if the client has sent the hash.
+    pub(crate) text: Option<&'a ClearTextPassword>,
+}
+
+/// Result of comparing a [`RequestedPassword`] with the one that the first attempt has set.
+#[derive(PartialEq, Eq)]
+pub(crate) enum PasswordComparison {
+    Same,
+    Different,
+    /// The password of the first attempt has been replaced or removed since.
+    Unknown,
+}
+
+impl DirectoryService {
+    /// The stored outcome of a request of this client, in this server's state.
+    pub(crate) async fn stored_outcome(
+        &self,
+        caller: &Caller,
+        request: RequestId,
+    ) -> Result<Option<CommandOutcome>, ServiceError> {
+        let client = match &caller.admin {
+            Some(name) => ChangeAuthor::Admin(name.clone()),
+            None if request.is_key() && caller.has_login() => {
+                self.authenticator().authenticate(caller).await?.actor()
+            }
+            None => ChangeAuthor::Unauthenticated,
+        };
+        Ok(self.node.read()?.outcome(&request.scoped_to(&client))?)
+    }
+
+    /// The response to an earlier attempt that changed an object, if this server has applied one.
+    pub(crate) fn first_response(
+        &self,
+        caller: &Caller,
+        principal: &Principal,
+        request: KeyedRequest,
+    ) -> Result<Option<AtRevision<VisibleObject>>, ServiceError> {
+        let view = self.node.read()?;
+        let Some(outcome) = view.outcome(&request.key.scoped_to(&principal.actor()))? else {
+            return Ok(None);
+        };
+        let is_retry = outcome.fingerprint == request.fingerprint;
+        match outcome.result {
+            Ok(Effect::Object(change)) if is_retry => Ok(Some(AtRevision {
+                value: self.show_changed(caller, principal, view.object_after_change(&change)?)?,
+                revision: outcome.revision,
+            })),
+            Ok(_) | Err(_) => Err(self.reused(request.key)),
+        }
+    }
+
+    /// Compares the password of an accepted request with the stored one. Fingerprints omit
+    /// passwords, so a reused key would otherwise report success for a password that was never set.
+    pub(crate) async fn compare_password(
+        &self,
+        caller: &Caller,
+        requested: RequestedPassword<'_>,
+    ) -> Result<PasswordComparison, ServiceError> {
+        let view = self.node.read()?;
+        let stored = view.verifier(&requested.account)?;
+        let account = view.object(&requested.account)?;
+        drop(view);
+        if stored.as_ref() == Some(requested.hash) {
+            return Ok(PasswordComparison::Same);
+        }
+        // Never compare with a later password, which would let the client guess it.
+        if account.and_then(|account| account.password_version) != Some(requested.revision) {
+            return Ok(PasswordComparison::Unknown);
+        }
+        if let Some(text) = requested.text
+            && self
+                .passwords()
+                .matches(caller, requested.account, text.clone(), stored)
+                .await?
+        {
+            return Ok(PasswordComparison::Same);
+        }
+        Ok(PasswordComparison::Different)
+    }
+
+    /// The error for a request id that another request has used.
+    pub(crate) fn reused(&self, request: RequestId) -> ServiceError {
+        ServiceError::rejected(Rejection::RequestReused { request }, self.node.applied())
+    }
+}
