@@ -70,9 +70,10 @@ pub(crate) fn new_account(
         SERVICE => ObjectKind::Service,
         other => {
             let kind = escaped(other);
-            return Err(RequestError::Message(format!(
-                "account.kind is `{kind}`; use {USER} or {SERVICE}"
-            )));
+            return Err(RequestError::Field {
+                field: "kind",
+                message: format!("account.kind is `{kind}`; use {USER} or {SERVICE}"),
+            });
         }
     };
     let mut name_edits = vec![set(schema, "login_name", &requested.login_name)?];
@@ -181,7 +182,8 @@ pub(crate) fn account_removal(
 pub(crate) fn account_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let malformed = || {
         RequestError::AccountName(format!(
-            "`{}` does not name an account; use accounts/{{id}} or accounts/login:{{login_name}}",
+            "`{}` does not name an account; use its ID or username (in gRPC, \
+             accounts/{{id}} or accounts/login:{{login_name}})",
             escaped(name)
         ))
     };
@@ -346,7 +348,7 @@ pub(crate) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestEr
         Ok(version) if is_hex && version != 0 => Ok(Some(Revision(version))),
         Ok(_) | Err(_) => Err(RequestError::Etag(format!(
             "`{}` is not a valid etag for this directory; send the etag exactly as it was \
-             returned with the account",
+             returned",
             escaped(etag)
         ))),
     }

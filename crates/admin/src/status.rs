@@ -46,6 +46,12 @@ pub enum RequestError {
     Attribute(#[from] UnknownAttributeError),
     #[error("{}: {why}", .attribute.replace('_', " "))]
     Value { attribute: String, why: ValueError },
+    /// Like `Value`, for a field of the request that is not an attribute.
+    #[error("{field}: {why}")]
+    Argument {
+        field: &'static str,
+        why: ValueError,
+    },
     #[error(transparent)]
     Definition(#[from] InvalidAttributeDefinition),
     #[error("{0}")]
@@ -68,10 +74,10 @@ pub enum RequestError {
     TokenId(#[from] InvalidTokenId),
     #[error("{0}")]
     PageToken(String),
-    #[error("page_size is {0}; use 0 for the default, or 1 to 1000")]
+    #[error("the page size is {0}; use 1 to 1000, or omit it")]
     PageSize(i32),
     #[error(
-        "page_size is {0}; on a request stream use 1 to {SHORT_PAGE}, or call ListAccounts for larger pages"
+        "the page size is {0}; on a request stream use 1 to {SHORT_PAGE}, or call ListAccounts for larger pages"
     )]
     LongPage(i32),
     #[error("{0}")]
@@ -92,6 +98,12 @@ pub enum RequestError {
     ServerName(String),
     #[error("{0}")]
     CertificateHolder(String),
+    /// Like `Message`, if one field is at fault. `field` is its name in JSON.
+    #[error("{message}")]
+    Field {
+        field: &'static str,
+        message: String,
+    },
     #[error("{0}")]
     Message(String),
 }
@@ -104,7 +116,7 @@ impl RequestError {
             Self::Username(_) => Reason::InvalidLoginName,
             Self::FullName(_) => Reason::InvalidRealName,
             Self::Attribute(_) => Reason::UnknownAttribute,
-            Self::Value { .. } => Reason::InvalidValue,
+            Self::Value { .. } | Self::Argument { .. } => Reason::InvalidValue,
             Self::Definition(_) => Reason::InvalidAttribute,
             Self::Edit(_) => Reason::InvalidFieldMask,
             Self::Filter(_) => Reason::InvalidFilter,
@@ -122,8 +134,63 @@ impl RequestError {
             Self::Setting(_) | Self::Issuer(_) | Self::Appearance(_) => Reason::InvalidSetting,
             Self::ServerName(_) => Reason::InvalidServer,
             Self::CertificateHolder(_) => Reason::InvalidCertificateHolder,
-            Self::Message(_) => Reason::InvalidMessage,
+            Self::Field { .. } | Self::Message(_) => Reason::InvalidMessage,
         }
+    }
+
+    /// Name of the invalid field in JSON. `None` if several fields can cause the error.
+    fn field(&self) -> Option<String> {
+        let field = match self {
+            Self::Attribute(unknown) => return Some(attribute_field(&unknown.name)),
+            Self::Value { attribute, .. } => return Some(attribute_field(attribute)),
+            Self::Argument { field, .. } | Self::Field { field, .. } => field,
+            Self::Username(_) => "username",
+            Self::FullName(_) => "full_name",
+            Self::Definition(invalid) => definition_field(invalid)?,
+            Self::Filter(_) => "filter",
+            Self::Password(_) => "password",
+            Self::PasswordHash(_) => "password_hash",
+            Self::RequestId(_) => "request_id",
+            Self::IdempotencyKey(_) => "Idempotency-Key",
+            Self::PageToken(_) => "cursor",
+            Self::PageSize(_) | Self::LongPage(_) => "limit",
+            Self::Etag(_) => "etag",
+            Self::ReadOptions(_) => "read.consistency",
+            Self::Setting(InvalidSetting::Unknown { name }) => name,
+            Self::Setting(InvalidSetting::OutOfBounds { setting, .. }) => setting.as_str(),
+            Self::Issuer(_) => "issuer",
+            Self::Appearance(invalid) => invalid.setting(),
+            Self::Edit(_)
+            | Self::AccountName(_)
+            | Self::GroupName(_)
+            | Self::TokenId(_)
+            | Self::FieldMask(_)
+            | Self::ServerName(_)
+            | Self::CertificateHolder(_)
+            | Self::Message(_) => return None,
+        };
+        Some(field.to_owned())
+    }
+}
+
+/// Name of the JSON field that has an attribute.
+fn attribute_field(attribute: &str) -> String {
+    match attribute {
+        "login_name" => "username".to_owned(),
+        "real_name" => "full_name".to_owned(),
+        _ => format!("attributes.{attribute}"),
+    }
+}
+
+fn definition_field(invalid: &InvalidAttributeDefinition) -> Option<&'static str> {
+    use InvalidAttributeDefinition as Invalid;
+    match invalid {
+        Invalid::Name { .. } => Some("name"),
+        Invalid::Syntax { .. } | Invalid::ManyTexts | Invalid::TooLong { .. } => Some("syntax"),
+        Invalid::ValuesMax { .. } => Some("values_max"),
+        Invalid::ChangedBy { .. } => Some("changed_by"),
+        Invalid::ReadBy { .. } => Some("read_by"),
+        Invalid::Kinds | Invalid::Kind { .. } => None,
     }
 }
 
@@ -133,10 +200,12 @@ impl RequestError {
 )]
 impl From<RequestError> for Status {
     fn from(invalid: RequestError) -> Self {
-        use RequestError::{Appearance, Attribute, Issuer, Setting, Value};
+        use RequestError::{Appearance, Argument, Attribute, Issuer, Setting, Value};
         let info = info(Code::InvalidArgument, invalid.reason());
+        let info = info.with_optional("field", invalid.field());
         let info = match &invalid {
             Value { attribute, .. } => info.with("attribute", attribute),
+            Argument { field, .. } => info.with("attribute", field),
             Attribute(unknown) => info.with("attribute", &unknown.name),
             Setting(InvalidSetting::Unknown { name }) => info.with("setting", name),
             Setting(InvalidSetting::OutOfBounds { setting, value }) => {
@@ -244,7 +313,7 @@ pub fn to_status(error: ServiceError) -> Status {
         }
         ServiceError::Denied(denied) => denied_info(denied),
         ServiceError::Password(PasswordHashingError::Weak(_)) => {
-            info(Code::InvalidArgument, Reason::WeakPassword)
+            info(Code::InvalidArgument, Reason::WeakPassword).with("field", "password")
         }
         ServiceError::Unavailable(unavailable) => unavailable_info(unavailable),
         ServiceError::Membership(refused) => membership(refused),
@@ -357,6 +426,12 @@ impl GrpcErrorInfo {
         self.with_optional(key, Some(value))
     }
 
+    /// Names the attribute that is at fault, and its field in JSON.
+    fn with_attribute(self, name: &str) -> Self {
+        self.with("attribute", name)
+            .with("field", attribute_field(name))
+    }
+
     fn with_optional(mut self, key: &str, value: Option<impl ToString>) -> Self {
         let entry = value.map(|value| (key.to_owned(), value.to_string()));
         self.metadata.extend(entry);
@@ -387,7 +462,7 @@ pub fn starting() -> Status {
 pub fn deadline_exceeded(deadline: Duration) -> Status {
     let message = format!(
         "no response within {} ms; the change may still be applied: retry the request with the \
-         same request id",
+         same idempotency key or request ID",
         deadline.as_millis()
     );
     info(Code::DeadlineExceeded, Reason::DeadlineExceeded).status(message)

@@ -28,7 +28,9 @@ pub enum ServerUnavailable {
     #[error("this server cannot reach a majority of the servers")]
     NoQuorum,
     /// The client's command was proposed, and may or may not be committed.
-    #[error("the outcome is not known yet; retry with the same request id to find out")]
+    #[error(
+        "the outcome is not known yet; retry with the same idempotency key or request ID to find out"
+    )]
     OutcomeUnknown,
     /// The server has not yet applied the revision that the client has already seen.
     #[error("this server is at revision {applied}, but revision {wanted} was requested")]

@@ -78,8 +78,8 @@ pub(crate) fn members(add: &[String], remove: &[String]) -> Result<GroupMemberEd
 pub(crate) fn source_members(
     request: &proto::ChangeMembersRequest,
 ) -> Result<SourceMembers, RequestError> {
-    let source = Origin::parse_source(&request.source).map_err(|why| RequestError::Value {
-        attribute: "source".to_owned(),
+    let source = Origin::parse_source(&request.source).map_err(|why| RequestError::Argument {
+        field: "source",
         why,
     })?;
     let reserved = "`manual`, `rule` and `provider:NAME` are reserved; choose another source name";
@@ -101,8 +101,8 @@ pub(crate) fn timed_members(
             "specify either `seconds` or `permanent`".to_owned(),
         ));
     }
-    let reason = parse_reason(&request.reason).map_err(|why| RequestError::Value {
-        attribute: "reason".to_owned(),
+    let reason = parse_reason(&request.reason).map_err(|why| RequestError::Argument {
+        field: "reason",
         why,
     })?;
     Ok(TimedMembers {
@@ -122,7 +122,8 @@ fn object_names(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
 pub(crate) fn group_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let rest = name.strip_prefix("groups/").ok_or_else(|| {
         RequestError::GroupName(format!(
-            "`{}` does not name a group; use groups/{{id}} or groups/name:{{group_name}}",
+            "`{}` does not name a group; use its ID or name (in gRPC, groups/{{id}} or \
+             groups/name:{{group_name}})",
             escaped(name)
         ))
     })?;

@@ -168,7 +168,8 @@ impl<Cursor> PageTokenFormat<Cursor> {
         if token.is_empty() {
             return Ok(None);
         }
-        let why = "the page token is invalid for this list; send next_page_token unchanged, or no token for the first page";
+        let why = "the cursor (page token) is invalid for this list; send the one from the previous \
+            page unchanged, or none for the first page";
         let invalid = || RequestError::PageToken(why.to_owned());
         self.position(token).map(Some).ok_or_else(invalid)
     }

@@ -25,10 +25,13 @@ pub(crate) fn new_token(
         scope: scope.ok_or_else(|| {
             let words = TokenScope::ALL.map(TokenScope::as_str).join(" or ");
             let given = escaped(&request.scope);
-            RequestError::Message(format!("scope is `{given}`; use {words}"))
+            RequestError::Field {
+                field: "scope",
+                message: format!("scope is `{given}`; use {words}"),
+            }
         })?,
-        label: TokenLabel::parse(&request.label).map_err(|why| RequestError::Value {
-            attribute: "label".to_owned(),
+        label: TokenLabel::parse(&request.label).map_err(|why| RequestError::Argument {
+            field: "label",
             why,
         })?,
         lifetime_ms: match request.lifetime_s {
@@ -73,7 +76,10 @@ fn token_purpose(text: &str, allowed: &[TokenPurpose]) -> Result<TokenPurpose, R
     found.ok_or_else(|| {
         let words: Vec<_> = allowed.iter().map(|purpose| purpose.as_str()).collect();
         let words = words.join(" or ");
-        RequestError::Message(format!("purpose is `{}`; use {words}", escaped(text)))
+        RequestError::Field {
+            field: "purpose",
+            message: format!("purpose is `{}`; use {words}", escaped(text)),
+        }
     })
 }
 

@@ -20,10 +20,11 @@ pub(crate) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
         } => {
             let taken = match attribute.number {
                 LOGIN_NAME => info(AlreadyExists, Reason::LoginNameTaken)
+                    .with("field", "username")
                     .with("login_name", value)
                     .with("account_id", holder),
                 _ => info(AlreadyExists, Reason::ValueTaken)
-                    .with("attribute", &attribute.name)
+                    .with_attribute(&attribute.name)
                     .with("value", value)
                     .with(id_key(*kind), holder),
             };
@@ -35,11 +36,11 @@ pub(crate) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
             }
         }
         Rejection::SchemaViolation { attribute, .. } => {
-            info(InvalidArgument, Reason::SchemaViolation).with("attribute", &attribute.name)
+            info(InvalidArgument, Reason::SchemaViolation).with_attribute(&attribute.name)
         }
         Rejection::ReferenceInvalid { attribute, value } => {
             info(FailedPrecondition, Reason::ReferenceInvalid)
-                .with("attribute", &attribute.name)
+                .with_attribute(&attribute.name)
                 .with("value", value)
         }
         Rejection::NoChange { revision } => {

@@ -414,3 +414,27 @@ fn each_error_has_an_http_status_and_says_whether_a_write_may_have_been_applied(
         assert_eq!(is_outcome_unknown(&status), is_unknown, "{status:?}");
     }
 }
+
+#[test]
+fn invalid_requests_name_their_field_as_json_shows_it() {
+    let value = |attribute: &str| RequestError::Value {
+        attribute: attribute.to_owned(),
+        why: ValueError::Empty,
+    };
+    let label = RequestError::Argument {
+        field: "label",
+        why: ValueError::Empty,
+    };
+    for (error, expected) in [
+        (value("mail"), Some("attributes.mail")),
+        (value("real_name"), Some("full_name")),
+        (label, Some("label")),
+        (RequestError::PageSize(-1), Some("limit")),
+        (RequestError::PageToken(String::new()), Some("cursor")),
+        (RequestError::Message(String::new()), None),
+    ] {
+        let status = Status::from(error);
+        let info = status.get_details_error_info().expect("a reason");
+        assert_eq!(info.metadata.get("field").map(String::as_str), expected);
+    }
+}
