@@ -426,6 +426,7 @@ fn of_groups() -> [Vec<u8>; 6] {
         page_size: 100,
         page_token: pages::MEMBERS.token(Some((ObjectKind::Group, ID.parse().expect("an id")))),
         read: read(Consistency::Linearizable),
+        only: Vec::new(),
     };
     [
         seed(12, &create),

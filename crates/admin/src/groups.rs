@@ -2,5 +2,6 @@
 
 mod calls;
 pub mod members;
+mod membership_calls;
 mod request_calls;
 pub mod rule;

@@ -1,5 +1,6 @@
 //! API calls about groups, and their parameters.
 
+mod memberships;
 pub(crate) mod requests;
 
 use std::fmt;
@@ -208,6 +209,7 @@ impl Client {
             page_size: page_size.try_into().unwrap_or(i32::MAX),
             page_token: page_token.to_owned(),
             read: Some(self.read_options(read)),
+            only: Vec::new(),
         };
         self.read(read, request).await
     }

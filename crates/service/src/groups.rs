@@ -1,6 +1,7 @@
 //! Groups: clients read those that are visible to them; admins and user managers change them.
 
 pub mod delegation;
+pub(crate) mod memberships;
 pub(crate) mod staged_members;
 pub(crate) mod timed_members;
 
@@ -218,11 +219,12 @@ impl Groups<'_> {
     }
 
     /// Returns up to `limit` direct members of a group that follow the member `after`, sorted by
-    /// kind and id.
+    /// kind and id. Unless `only` is empty, other members are left out.
     pub async fn members(
         self,
         caller: &Caller,
         group: &ObjectSelector,
+        only: &[ObjectSelector],
         after: Option<(ObjectKind, ObjectId)>,
         limit: usize,
         consistency: ReadConsistency,
@@ -235,7 +237,15 @@ impl Groups<'_> {
             kind,
             member,
         });
-        let (memberships, more) = reader.members_page(&group.id, after, limit).await?;
+        let (memberships, more) = if only.is_empty() {
+            reader.members_page(&group.id, after, limit).await?
+        } else {
+            let mut memberships = Self::members_among(&reader, &group.id, only).await?;
+            memberships.retain(|membership| Some(*membership) > after);
+            let more = memberships.len() > limit;
+            memberships.truncate(limit);
+            (memberships, more)
+        };
         let mut members = Vec::with_capacity(memberships.len());
         for membership in memberships {
             let object = view.object(&membership.member)?;

@@ -81,6 +81,7 @@ pub use self::{
     groups::{
         GroupMember, Groups,
         delegation::{self, Delegation},
+        memberships::{MemberRun, MembershipCursor},
         timed_members::{JoinObstacle, JoinableGroup},
     },
     history::{

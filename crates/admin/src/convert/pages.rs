@@ -8,7 +8,7 @@ use quorid_directory::{
     AttributeNumber, GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, Revision, Time, TokenId,
     UniqueValueKey, UsernameReservation,
 };
-use quorid_service::{AccountCursor, ObjectHistoryCursor, reports};
+use quorid_service::{AccountCursor, MembershipCursor, ObjectHistoryCursor, reports};
 
 use super::RequestError;
 
@@ -67,6 +67,25 @@ pub(crate) const MEMBERS: PageTokenFormat<(ObjectKind, ObjectId)> = PageTokenFor
     decode: |member| {
         let (kind, id) = member.split_first()?;
         Some((ObjectKind::from_byte(*kind)?, object_id(id)?))
+    },
+};
+
+/// The position is the index of a group in the request, followed by one as for [`MEMBERS`].
+pub(crate) const MEMBERSHIPS: PageTokenFormat<MembershipCursor> = PageTokenFormat {
+    list: 20,
+    encode: |last| {
+        [
+            &last.group.to_be_bytes()[..],
+            &(MEMBERS.encode)(&last.member),
+        ]
+        .concat()
+    },
+    decode: |cursor| {
+        let (group, member) = cursor.split_first_chunk()?;
+        Some(MembershipCursor {
+            group: u32::from_be_bytes(*group),
+            member: (MEMBERS.decode)(member)?,
+        })
     },
 };
 

@@ -38,12 +38,14 @@ impl Call<'_> {
     ) -> CallResult<ListMembersResponse> {
         let group = convert::group_name(&request.name)?;
         let size = convert::page_size(request.page_size)?;
+        let only = request.only.iter().map(|name| convert::object_name(name));
+        let only = only.collect::<Result<Vec<_>, _>>()?;
         let after = pages::MEMBERS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
         let page = service
             .groups()
-            .members(self.caller, &group, after, size, consistency);
+            .members(self.caller, &group, &only, after, size, consistency);
         Ok(page.await?.map(|page| ListMembersResponse {
             members: page.items.iter().map(convert::member).collect(),
             next_page_token: pages::MEMBERS.token(page.next),

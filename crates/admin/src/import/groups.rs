@@ -23,7 +23,7 @@ use super::{
     report::{Effect, GROUP, ImportResult, Recorder, Rejection, Report},
 };
 use crate::{
-    Error, Result,
+    Error, Result, convert,
     groups::members::{NAMES_BYTES_MAX, parts},
     model::{
         names::{has_attribute, single_value},
@@ -233,20 +233,10 @@ impl Import {
         later: &[Member],
     ) -> Result<SavedGroup> {
         let group = self.stored_group(line).await?;
-        let name = GroupName::Name(line.group_name.clone());
-        let mut current_members = HashSet::new();
-        if group.is_some() {
-            let mut members = pin!(self.client.members(name, Read::Linearizable));
-            while let Some(member) = members.next().await {
-                let member = member?;
-                // The API leaves `group_name` empty if the member is an account.
-                current_members.insert(if member.group_name.is_empty() {
-                    Member::Account(member.login_name)
-                } else {
-                    Member::group(&member.group_name)
-                });
-            }
-        }
+        let current_members = match &group {
+            Some(_) => self.current_members(line, &now, later).await?,
+            None => HashSet::new(),
+        };
         let missing = |members: &[Member]| -> Vec<MemberName> {
             let missing = members
                 .iter()
@@ -284,6 +274,33 @@ impl Import {
             errors,
             deferred,
         })
+    }
+
+    /// Reads the members of an existing group, at least those in `now` and `later`.
+    async fn current_members(
+        &self,
+        line: &ParsedGroup,
+        now: &[Member],
+        later: &[Member],
+    ) -> Result<HashSet<Member>> {
+        let mut current = HashSet::new();
+        if now.is_empty() && later.is_empty() {
+            return Ok(current);
+        }
+        let group = GroupName::Name(line.group_name.clone());
+        let candidates = candidates(now, later).unwrap_or_default();
+        let client = &self.client;
+        let mut members = pin!(client.members_among(&group, &candidates, Read::Linearizable));
+        while let Some(member) = members.next().await {
+            let member = member?;
+            // The API leaves `group_name` empty if the member is an account.
+            current.insert(if member.group_name.is_empty() {
+                Member::Account(member.login_name)
+            } else {
+                Member::group(&member.group_name)
+            });
+        }
+        Ok(current)
     }
 
     /// Returns the request that creates the group of an import line or updates the existing group,
@@ -401,6 +418,24 @@ impl Import {
             }
         })
     }
+}
+
+/// The names to look up in a group. `None` if the whole group must be listed, because they do not
+/// fit into one request, or the server would reject one.
+fn candidates(now: &[Member], later: &[Member]) -> Option<Vec<MemberName>> {
+    let mut names = Vec::new();
+    let mut bytes = 0;
+    for member in now.iter().chain(later) {
+        let name = member.clone().name();
+        let text = name.to_string();
+        // The 4 bytes allow for the encoding of each name in the request.
+        bytes += text.len() + 4;
+        if bytes > NAMES_BYTES_MAX || convert::object_name(&text).is_err() {
+            return None;
+        }
+        names.push(name);
+    }
+    Some(names)
 }
 
 /// Name of a group in reports: `group:staff`.

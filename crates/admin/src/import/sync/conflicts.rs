@@ -25,7 +25,7 @@ use quorid_formats::{
 };
 
 use super::{
-    Mode, Planner, groups::Numbers, interim_name, plan::Absence, planner::Action, status,
+    Mode, Planner, Writer, groups::Numbers, interim_name, plan::Absence, planner::Action, status,
     withdrawals::Withdrawals,
 };
 use crate::{
@@ -48,6 +48,27 @@ pub(super) fn claim_key(attribute: &SchemaAttribute, value: &str) -> Option<u64>
         attribute.number,
         value_key(attribute, value)?,
     )))
+}
+
+impl Writer {
+    /// The unique values among these attributes that a record can do without, each with its
+    /// [`claim_key`] and its attribute.
+    pub(super) fn unique_values<'a>(
+        &'a self,
+        attributes: &'a [Attribute],
+    ) -> impl Iterator<Item = (u64, &'a SchemaAttribute, &'a str)> {
+        let unique = attributes.iter().filter_map(|attribute| {
+            let definition = self.schema.by_name(&attribute.name).ok()?;
+            (definition.unique && self.is_optional(&definition.name))
+                .then_some((definition, &attribute.values))
+        });
+        unique.flat_map(|(definition, values)| {
+            let values = values.iter();
+            values.filter_map(move |value| {
+                Some((claim_key(definition, value)?, definition, value.as_str()))
+            })
+        })
+    }
 }
 
 impl Planner {
@@ -328,7 +349,7 @@ impl Planner {
     fn ranked_claims(&self) -> Vec<(u64, usize)> {
         let mut claims = Vec::new();
         for (row_index, row) in self.rows.iter().enumerate() {
-            let wanted = self.unique_values(row.attributes());
+            let wanted = self.writer.unique_values(row.attributes());
             claims.extend(wanted.map(|(key, ..)| (key, row_index)));
         }
         let rank = |row: usize| {
@@ -353,9 +374,12 @@ impl Planner {
         withdrawals: &mut Withdrawals,
     ) -> HashMap<u64, Vec<usize>> {
         let mut kept = HashMap::<_, Vec<_>>::new();
-        for index in 0..self.snapshot.entries.len() {
+        for (index, entry) in self.snapshot.entries.iter().enumerate() {
+            if !entry.claim_keys.iter().any(&is_requested) {
+                continue;
+            }
             let account = self.snapshot.account(index);
-            let held = self.unique_values(&account.attributes);
+            let held = self.writer.unique_values(&account.attributes);
             for (key, attribute, value) in held.filter(|(key, ..)| is_requested(key)) {
                 if self.releases_value(index, &account, attribute, key, absence) {
                     let edit = AttributeEdit::remove(&attribute.name, [value.to_owned()]);
@@ -366,25 +390,6 @@ impl Planner {
             }
         }
         kept
-    }
-
-    /// The unique values among these attributes that a record can do without, each with its
-    /// [`claim_key`] and its attribute.
-    fn unique_values<'a>(
-        &'a self,
-        attributes: &'a [Attribute],
-    ) -> impl Iterator<Item = (u64, &'a SchemaAttribute, &'a str)> {
-        let unique = attributes.iter().filter_map(|attribute| {
-            let definition = self.writer.schema.by_name(&attribute.name).ok()?;
-            (definition.unique && self.writer.is_optional(&definition.name))
-                .then_some((definition, &attribute.values))
-        });
-        unique.flat_map(|(definition, values)| {
-            let values = values.iter();
-            values.filter_map(move |value| {
-                Some((claim_key(definition, value)?, definition, value.as_str()))
-            })
-        })
     }
 
     /// Whether the account at `index` gives up the value with this [`claim_key`], because the

@@ -24,7 +24,7 @@ use quorid_formats::{
 };
 
 pub(super) use self::numbers::Numbers;
-use super::{Mode, Planner, Writer, ownership::keep_valid, text};
+use super::{Mode, Planner, Writer, ownership::keep_valid, privileges::Privileges, text};
 use crate::{
     Error, ErrorKind,
     import::{
@@ -72,6 +72,8 @@ pub(super) struct PlannedGroup {
     pub(super) id: Option<String>,
     /// `None` if the source neither has the group nor names it in a record.
     pub(super) entry: Option<Entry>,
+    /// Whether `Planner::privileges` has the group. It saves normalizing the name for each member.
+    pub(super) is_privileged: bool,
 }
 
 /// A group at the source, with the result of syncing it.
@@ -113,8 +115,9 @@ impl PlannedGroup {
 }
 
 impl Groups {
-    pub(super) fn new(stored: Vec<Group>) -> Self {
+    pub(super) fn new(stored: Vec<Group>, privileges: &Privileges) -> Self {
         let list = stored.into_iter().map(|group| PlannedGroup {
+            is_privileged: privileges.is_privileged(&group.group_name),
             name: group.group_name.clone(),
             id: Some(group.id.clone()),
             stored: Some(group),
@@ -216,12 +219,15 @@ impl Planner {
         }
         if !is_live {
             // An account also joins the stored group whose POSIX number is its `gidNumber`.
+            let mut groups_by_number = HashMap::new();
+            let groups = self.groups.list.iter().enumerate();
+            for (index, group) in groups.filter(|(_, group)| group.entry.is_none()) {
+                for number in values(attributes_of(group.stored.as_ref()), POSIX_NUMBER_NAME) {
+                    groups_by_number.entry(number.clone()).or_insert(index);
+                }
+            }
             for primary in remainder.primary_groups {
-                let has_number = |group: &PlannedGroup| {
-                    let numbers = values(attributes_of(group.stored.as_ref()), POSIX_NUMBER_NAME);
-                    group.entry.is_none() && numbers.contains(&primary.number)
-                };
-                match self.groups.list.iter().position(has_number) {
+                match groups_by_number.get(&primary.number).copied() {
                     Some(index) => self.groups.add_member(index, &primary.login_name),
                     None => remainder
                         .ignored

@@ -17,13 +17,14 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, AttributeEdit, Client, Group, GroupName, MemberName, Read, proto::Member,
+    AccountName, AttributeEdit, Client, Group, GroupName, MemberName, Read, proto::MemberRun,
 };
 use quorid_directory::{MANAGED_BY, MEMBER_RULE, Schema};
 use uuid::Uuid;
 
 use super::{
     Mode, Planner, Writer,
+    groups::PlannedGroup,
     plan::{Absence, GroupsLeft},
     text,
 };
@@ -47,6 +48,57 @@ pub(super) struct GroupChange {
     /// The edit that records which LDAP replica has removed a nested group, so that a lagging
     /// replica cannot add it again (see `replicas`).
     pub(super) marker_edit: Option<AttributeEdit>,
+}
+
+impl GroupChange {
+    fn new(group: usize) -> Self {
+        Self {
+            group,
+            joiners: Vec::new(),
+            leavers: Vec::new(),
+            removes_all_origins: false,
+            marker_edit: None,
+        }
+    }
+}
+
+/// Which unlisted users the source removes from an existing group without a rule:
+///
+/// - from a group that it owns, or takes over in this run: any permanent member;
+/// - from a mirrored group: any member;
+/// - from other groups: the members that have the source's origin.
+#[derive(Clone, Copy)]
+struct Authority {
+    is_owned: bool,
+    /// A migration that deletes missing users mirrors the groups whose members it lists in full.
+    is_mirrored: bool,
+    /// Whether a member may have been added by this source, although it does not own the group.
+    may_have_origin: bool,
+    may_remove_users: bool,
+}
+
+impl Authority {
+    /// `None` if the group does not exist yet, or the source does not affect it.
+    fn over(planner: &Planner, group: &PlannedGroup) -> Option<Self> {
+        let Writer { schema, source, .. } = &planner.writer;
+        let stored = group.stored.as_ref()?;
+        let owner = text(schema, &stored.attributes, MANAGED_BY);
+        let is_owned = match source.mode {
+            Mode::Sync => owner == source.id || (owner.is_empty() && group.entry.is_some()),
+            Mode::Live => owner == source.id || group.entry.is_some(),
+            Mode::Migration | Mode::Realm => false,
+        };
+        let is_mirrored =
+            planner.deletes_missing && group.entry.as_ref().is_some_and(|entry| entry.is_complete);
+        let may_have_origin = !owner.is_empty() || source.mode == Mode::Migration;
+        let may_remove_users = !has_rule(schema, stored) && (is_owned || may_have_origin);
+        (may_remove_users || group.entry.is_some()).then_some(Self {
+            is_owned,
+            is_mirrored,
+            may_have_origin,
+            may_remove_users,
+        })
+    }
 }
 
 /// A new member. Rows and groups are given by their indexes.
@@ -94,7 +146,7 @@ struct NewNesting {
 struct Comparison<'a> {
     planner: &'a Planner,
     absence: &'a Absence,
-    groups_by_id: HashMap<&'a str, usize>,
+    groups_by_id: HashMap<Uuid, usize>,
     /// The nested groups that stay, by the index of the outer one.
     nesting: HashMap<usize, Vec<usize>>,
 }
@@ -132,10 +184,19 @@ impl Members {
             planner,
             absence,
             groups_by_id: ids
-                .filter_map(|(index, group)| Some((group.id.as_deref()?, index)))
+                .filter_map(|(index, group)| Some((group.id.as_ref()?.parse().ok()?, index)))
                 .collect(),
             nesting: HashMap::new(),
         };
+        let authorities: Vec<_> = groups
+            .iter()
+            .map(|group| Authority::over(planner, group))
+            .collect();
+        let compared = groups.iter().zip(&authorities);
+        let compared = compared.filter(|(_, authority)| authority.is_some());
+        let compared =
+            compared.filter_map(|(group, _)| group.id.as_deref().map(GroupName::meant_by));
+        let mut current_members = pin!(client.memberships(compared.collect(), Read::Linearizable));
         let mut nestings = Vec::new();
         for (index, mut missing) in missing.into_iter().enumerate() {
             let group = &groups[index];
@@ -143,11 +204,15 @@ impl Members {
                 missing.accounts.clone_from(&entry.accounts);
                 missing.groups.clone_from(&entry.groups);
             }
-            let Some(mut change) = comparison
-                .compare_group(client, index, &mut missing)
-                .await?
-            else {
-                continue;
+            let mut change = match authorities[index] {
+                Some(authority) => {
+                    let runs = current_members.try_next().await?;
+                    let runs = runs.expect("each compared group has an item");
+                    comparison.compare_group(index, authority, &runs, &mut missing)
+                }
+                // The group does not exist yet.
+                None if group.entry.is_some() => GroupChange::new(index),
+                None => continue,
             };
             for row in missing.rows {
                 change.joiners.push(Joiner::Row(row));
@@ -188,79 +253,61 @@ impl Members {
 }
 
 impl Comparison<'_> {
-    /// Finds the members who leave a group, and removes its current members from `missing`. `None`
-    /// if the source does not affect the group.
-    async fn compare_group(
+    /// Finds the members who leave a group, and removes its current members from `missing`.
+    fn compare_group(
         &mut self,
-        client: &Client,
         index: usize,
+        authority: Authority,
+        current_members: &[MemberRun],
         missing: &mut MissingMembers,
-    ) -> Result<Option<GroupChange>> {
+    ) -> GroupChange {
         let planner = self.planner;
-        let Writer { schema, source, .. } = &planner.writer;
-        let group = &planner.groups.list[index];
-        let mut change = GroupChange {
-            group: index,
-            joiners: Vec::new(),
-            leavers: Vec::new(),
-            removes_all_origins: false,
-            marker_edit: None,
-        };
-        let Some(stored) = &group.stored else {
-            return Ok(group.entry.is_some().then_some(change));
-        };
-        let owner = text(schema, &stored.attributes, MANAGED_BY);
-        // Which unlisted users the source removes from a group without a rule:
-        // - from a group that it owns, or takes over in this run: any permanent member;
-        // - from a mirrored group: any member;
-        // - from other groups: the members that have the source's origin.
-        let is_owned = match source.mode {
-            Mode::Sync => owner == source.id || (owner.is_empty() && group.entry.is_some()),
-            Mode::Live => owner == source.id || group.entry.is_some(),
-            Mode::Migration | Mode::Realm => false,
-        };
-        // A migration that deletes missing users mirrors the groups whose members it lists in full.
-        let is_mirrored =
-            planner.deletes_missing && group.entry.as_ref().is_some_and(|entry| entry.is_complete);
-        // Whether a member may have been added by this source, although it does not own the group.
-        let may_have_origin = !owner.is_empty() || source.mode == Mode::Migration;
-        let may_remove_users = !has_rule(schema, stored) && (is_owned || may_have_origin);
-        if !may_remove_users && group.entry.is_none() {
-            return Ok(None);
-        }
+        let Authority {
+            is_owned,
+            is_mirrored,
+            may_have_origin,
+            may_remove_users,
+        } = authority;
+        let mut change = GroupChange::new(index);
         change.removes_all_origins = is_owned || is_mirrored;
-        let mut current_members =
-            pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
-        while let Some(member) = current_members.try_next().await? {
-            let has_origin = may_have_origin && member.origins.contains(&planner.writer.origin);
-            if !member.group_name.is_empty() {
-                let leaver = self.nested_group(index, member, missing, is_mirrored || has_origin);
-                change.leavers.extend(leaver);
+        for run in current_members {
+            let has_origin = may_have_origin && run.origins.contains(&planner.writer.origin);
+            if run.are_groups {
+                for id in run.members() {
+                    let leaver = self.nested_group(index, id, missing, is_mirrored || has_origin);
+                    change.leavers.extend(leaver);
+                }
                 continue;
             }
-            let id = Uuid::try_parse(&member.id).ok();
-            let Some(&account) = id.and_then(|id| planner.snapshot.by_id.get(&id)) else {
-                continue;
-            };
-            let is_listed = missing.mark_found(account, planner.row_of[account]);
             // A membership with an end time stays, even in the source's own groups.
             let is_removable = if is_owned {
-                member.end_time.is_none()
+                run.end_time.is_none()
             } else {
                 is_mirrored || has_origin
             };
-            if !is_listed && self.is_excluded(account, index) && may_remove_users && is_removable {
-                change.leavers.push(Leaver {
-                    member: MemberName::Account(AccountName::meant_by(&member.id)),
-                    // A member with another origin stays in a group that the source does not own,
-                    // and so loses nothing.
-                    is_loss: !planner.deletes_missing && (is_owned || member.origins.len() == 1),
-                    name: member.login_name,
-                    account: Some(account),
-                });
+            // A member with another origin stays in a group that the source does not own, and so
+            // loses nothing.
+            let is_loss = !planner.deletes_missing && (is_owned || run.origins.len() == 1);
+            for id in run.members() {
+                let Some(&account) = planner.snapshot.by_id.get(&id) else {
+                    continue;
+                };
+                let is_listed = missing.mark_found(account, planner.row_of[account]);
+                if !is_listed
+                    && may_remove_users
+                    && is_removable
+                    && self.is_excluded(account, index)
+                {
+                    change.leavers.push(Leaver {
+                        member: MemberName::Account(AccountName::Id(id)),
+                        name: planner.snapshot.account(account).login_name,
+                        account: Some(account),
+                        is_loss,
+                    });
+                }
             }
         }
-        Ok(Some(change))
+        change
     }
 
     /// Whether the source says that an account is not a member of a group, as opposed to saying
@@ -278,17 +325,17 @@ impl Comparison<'_> {
     fn nested_group(
         &mut self,
         outer: usize,
-        member: Member,
+        id: Uuid,
         missing: &mut MissingMembers,
         may_remove: bool,
     ) -> Option<Leaver> {
-        let inner = *self.groups_by_id.get(member.id.as_str())?;
+        let inner = *self.groups_by_id.get(&id)?;
         if missing.groups.remove(&inner) || !may_remove {
             self.nesting.entry(outer).or_default().push(inner);
             return None;
         }
         Some(Leaver {
-            member: MemberName::Group(GroupName::meant_by(&member.id)),
+            member: MemberName::Group(GroupName::Id(id)),
             name: self.planner.groups.list[inner].name.clone(),
             account: None,
             is_loss: false,

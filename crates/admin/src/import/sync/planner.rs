@@ -205,7 +205,7 @@ impl Planner {
         } else if mode == Mode::Sync {
             planner.privileges = Privileges::read(client, &groups).await?;
         }
-        planner.groups = Groups::new(groups);
+        planner.groups = Groups::new(groups, &planner.privileges);
         Ok(planner)
     }
 
@@ -306,7 +306,10 @@ impl Planner {
                 Username::parse(&record.login_name).map_err(RecordError::InvalidUsername)?;
             }
             self.check_new_key(key)?;
-            self.privileges.check_new(&record.groups)?;
+            if let Some(group) = self.privileged_groups(row, &record).next() {
+                let group = group.clone();
+                return Err(RecordError::PrivilegedNewAccount { group });
+            }
             self.writer.complete_new(&mut record);
             return Ok(Action::Write(Box::new(record)));
         };
@@ -349,9 +352,9 @@ impl Planner {
             self.reference_rows
                 .insert(row.name.as_str().into(), self.rows.len());
         }
-        let mut groups = record.groups.iter();
-        let join_check =
-            groups.try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
+        let join_check = self
+            .privileged_groups(row, &record)
+            .try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
         matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
         match (join_check, adoption) {
             (Ok(()), Ok(())) => self.compare_values(matched, record, status, had_derived_name),
@@ -360,6 +363,19 @@ impl Planner {
             // The source must not adopt the account, so none of the record's values applies.
             (Err(why), Err(_)) | (Ok(()), Err(why)) => Err(why),
         }
+    }
+
+    /// The privileged groups that a record names, in its spelling.
+    fn privileged_groups<'a>(
+        &'a self,
+        row: &'a Row,
+        record: &'a ParsedAccount,
+    ) -> impl Iterator<Item = &'a String> {
+        // `row.groups` begins with the record's groups, in the same order.
+        let groups = record.groups.iter().zip(&row.groups);
+        groups
+            .filter(|(_, index)| self.groups.list[**index].is_privileged)
+            .map(|(name, _)| name)
     }
 
     /// Whether a record with a new key has the username of an account with another key.

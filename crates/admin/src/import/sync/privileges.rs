@@ -51,16 +51,6 @@ impl Privileges {
         })
     }
 
-    /// Rejects the line of a new account that names a privileged group.
-    pub(super) fn check_new(&self, groups: &[String]) -> Result<(), RecordError> {
-        match groups.iter().find(|group| self.is_privileged(group)) {
-            Some(group) => Err(RecordError::PrivilegedNewAccount {
-                group: group.clone(),
-            }),
-            None => Ok(()),
-        }
-    }
-
     /// Selects the rules of privileged groups.
     pub(super) fn rules(&self, all: &Rules) -> PrivilegedRules {
         let named = all.0.iter().cloned();

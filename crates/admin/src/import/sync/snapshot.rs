@@ -54,6 +54,8 @@ pub(super) struct Entry {
     pub(super) is_claimed: bool,
     /// Whether the account can log in now.
     pub(super) is_active: bool,
+    /// The hashes of its unique values, so that conflicts are found without unpacking each account.
+    pub(super) claim_keys: Box<[u64]>,
 }
 
 /// The fields of an account that a plan compares. It is a tuple, so that its JSON has no field
@@ -127,7 +129,15 @@ impl Snapshot {
             account.real_name.clear();
             account.create_actor.clear();
         }
+        // A realm resolves its conflicts itself.
+        let claim_keys = if source.mode == Mode::Realm {
+            Box::default()
+        } else {
+            let unique_values = writer.unique_values(&account.attributes);
+            unique_values.map(|(key, ..)| key).collect()
+        };
         self.entries.push(Entry {
+            claim_keys,
             id,
             is_claimed,
             is_active: status::login_block(schema, &account.attributes).is_none(),

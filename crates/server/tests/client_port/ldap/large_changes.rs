@@ -120,6 +120,7 @@ impl<'s> ServiceTestClient<'s> {
         let page = self.service.groups().members(
             &self.caller,
             &self.group,
+            &[],
             None,
             USERS,
             ReadConsistency::Stale,
