@@ -10,8 +10,10 @@
 //! 3. Groups and memberships.
 
 mod accounts;
+mod calls;
 mod derived_names;
 mod difference;
+mod file;
 mod groups;
 mod ledger;
 mod memberships;
@@ -20,7 +22,9 @@ mod references;
 mod refusal;
 pub mod report;
 pub mod sync;
+pub mod totals;
 mod turns;
+mod upload;
 
 use std::{collections::HashSet, mem::take, pin::pin, sync::Arc};
 
@@ -40,6 +44,10 @@ use self::{
     references::DeferredReferences,
     report::{Effect, ImportResult, Recorder, Rejection, Report},
     turns::UsernameLocks,
+};
+pub use self::{
+    file::{Action, Input, Reader, SyncOptions},
+    upload::{Survey, Upload},
 };
 use crate::{Error, ErrorKind, Result};
 
@@ -85,7 +93,7 @@ impl Task {
 impl Import {
     /// Imports the accounts of a source, then their references and groups. `remainder` is what an
     /// LDIF source has besides accounts, such as its groups.
-    pub async fn run<R: Report>(
+    async fn run<R: Report>(
         &self,
         lines: impl Stream<Item = Result<ParsedImportLine, ImportReadError>>,
         remainder: Option<LdifRemainder>,
@@ -100,8 +108,8 @@ impl Import {
         Ok(())
     }
 
-    /// Like [`run`](Self::run), with an importer that a sync may have set up. Returns the positions
-    /// of the rejected lines.
+    /// Like [`run`](Self::run), with an importer that a sync may have set up. For a sync,
+    /// returns the positions of the rejected lines.
     async fn run_with<R: Report>(
         &self,
         importer: AccountImporter,
@@ -114,7 +122,10 @@ impl Import {
         let outcomes = tasks
             .map(|task| process(&locks, Arc::clone(&importer), task))
             .buffered(self.in_flight);
-        let (deferred, mut memberships) = report_lines(outcomes, &self.schema, report).await?;
+        // A file can have a million invalid lines, so they are kept only where they are needed.
+        let keeps_rejected = remainder.is_some() || importer.is_sync();
+        let (deferred, mut memberships) =
+            report_lines(outcomes, &self.schema, keeps_rejected, report).await?;
         references::set_all(&importer, &locks, deferred, self.in_flight, report).await?;
         if let Some(mut remainder) = remainder {
             memberships
@@ -140,6 +151,7 @@ impl Import {
 async fn report_lines<R: Report>(
     outcomes: impl Stream<Item = (FilePosition, LineOutcome)>,
     schema: &Schema,
+    keeps_rejected: bool,
     report: &mut Recorder<R>,
 ) -> Result<(Vec<DeferredReferences>, Memberships), R::Error> {
     let mut outcomes = pin!(outcomes);
@@ -147,10 +159,14 @@ async fn report_lines<R: Report>(
     let mut memberships = Memberships::default();
     let mut deferred_usernames = HashSet::new();
     while let Some((position, outcome)) = outcomes.next().await {
+        // The unchanged lines of a sync never wait, and would keep other tasks from running.
+        tokio::task::coop::consume_budget().await;
         let (mut result, line, mut references) = match outcome {
             LineOutcome::Done(result, line, references) => (result, line, references),
             LineOutcome::Rejected(rejection) => {
-                memberships.rejected.insert(position);
+                if keeps_rejected {
+                    memberships.rejected.insert(position);
+                }
                 report.rejected(position, rejection)?;
                 continue;
             }

@@ -229,6 +229,31 @@ impl CallError {
         let info = info(Code::FailedPrecondition, Reason::InvalidSetting);
         Self(info.with("setting", "mail.server").status(NO_SMTP_SERVER))
     }
+
+    /// The error `BUSY`, after which the client can retry.
+    pub(crate) fn busy(message: &str) -> Self {
+        Self(busy(message.to_owned()))
+    }
+
+    /// Adds entries to the metadata of an error that has a reason.
+    pub(crate) fn with_metadata(
+        self,
+        entries: impl IntoIterator<Item = (&'static str, String)>,
+    ) -> Self {
+        let mut details = self.0.get_error_details();
+        let Some(mut info) = details.error_info().cloned() else {
+            return self;
+        };
+        let entries = entries.into_iter();
+        info.metadata
+            .extend(entries.map(|(key, value)| (key.to_owned(), value)));
+        details.set_error_info(info.reason, info.domain, info.metadata);
+        Self(Status::with_error_details(
+            self.0.code(),
+            self.0.message(),
+            details,
+        ))
+    }
 }
 
 impl From<CallError> for Status {

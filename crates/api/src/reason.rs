@@ -73,6 +73,8 @@ reasons! {
     GroupCycle = "GROUP_CYCLE",
     /// The request would exceed a limit, such as the number of tokens of an account.
     LimitExceeded = "LIMIT_EXCEEDED",
+    /// A sync was applied only in part, for example because it needs approval.
+    ImportIncomplete = "IMPORT_INCOMPLETE",
     /// The request needs a higher feature level than the directory has.
     FeatureLevel = "FEATURE_LEVEL",
     /// The feature level of the directory cannot be lowered.

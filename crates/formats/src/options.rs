@@ -30,3 +30,17 @@ pub struct ReadOptions {
     /// Whether rows are skipped if a value that their username is derived from is missing.
     pub skip_without_username: bool,
 }
+
+impl ReadOptions {
+    /// Whether any option is set that applies only to the CSV and JSON exports of HR systems.
+    #[must_use]
+    pub fn describe_hr_export(&self) -> bool {
+        let general = Self {
+            map: self.map.clone(),
+            ignore: self.ignore.clone(),
+            ignore_others: self.ignore_others,
+            ..Self::default()
+        };
+        *self != general
+    }
+}

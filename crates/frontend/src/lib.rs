@@ -39,7 +39,10 @@ use quorid_runtime::{
     traces::RequestTracer,
 };
 use quorid_service::{DirectoryService, Timing};
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::{Semaphore, watch},
+    time::Instant,
+};
 
 pub use self::providers::provider_settings;
 pub use self::{
@@ -83,6 +86,8 @@ pub struct Frontend {
     pub phase: watch::Receiver<ShutdownPhase>,
     /// Limits the number of large responses that are held in memory until clients have read them.
     pub large_responses: LargeResponseLimit,
+    /// Has a permit for each import that may run now, of [`Self::IMPORTS_MAX`].
+    pub imports: Arc<Semaphore>,
     /// Time at which the server started.
     pub started: Instant,
     /// State of this server's scheduled backups.
@@ -96,6 +101,9 @@ pub struct Frontend {
 }
 
 impl Frontend {
+    /// Maximum number of imports that run at the same time. Each has its file in memory.
+    pub const IMPORTS_MAX: usize = 4;
+
     /// The client for the email settings in effect. `None` if this server sends no email.
     #[must_use]
     pub fn email(&self) -> Option<Arc<EmailClient>> {

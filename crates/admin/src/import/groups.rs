@@ -164,20 +164,22 @@ impl Import {
         line: &ParsedGroup,
         mut saved: SavedGroup,
     ) -> (ImportResult, Vec<Error>) {
-        let requested = saved.deferred.len();
-        if requested > 0 {
-            let added = self.add_deferred(line, saved.deferred).await;
-            let errors = added.unwrap_or_else(|error| vec![error]);
-            if errors.len() < requested {
-                saved.result.add_field("members");
-            }
-            saved.errors.extend(errors);
+        if !saved.deferred.is_empty() {
+            let added = self.add_deferred(line, saved.deferred, &mut saved.result);
+            saved
+                .errors
+                .extend(added.await.unwrap_or_else(|error| vec![error]));
         }
         (saved.result, saved.errors)
     }
 
     /// Adds the members that had to wait for other lines. Returns the errors for rejected ones.
-    async fn add_deferred(&self, line: &ParsedGroup, add: Vec<MemberName>) -> Result<Vec<Error>> {
+    async fn add_deferred(
+        &self,
+        line: &ParsedGroup,
+        add: Vec<MemberName>,
+        result: &mut ImportResult,
+    ) -> Result<Vec<Error>> {
         let members = MemberChanges {
             add,
             ..MemberChanges::default()
@@ -187,12 +189,13 @@ impl Import {
         if client.is_dry_run() {
             client
                 .unvalidated()
-                .update_group_with_members(change, members)
+                .update_group_with_members(change, members.clone())
                 .await?;
+            note_added(result, &members);
             return Ok(Vec::new());
         }
         let (_, errors) = self
-            .save_group(GroupRequest::Update(change), members)
+            .save_group(GroupRequest::Update(change), members, result)
             .await?;
         Ok(errors)
     }
@@ -259,11 +262,7 @@ impl Import {
             content: content_hash(line),
             ..ImportResult::new(effect, report_name(line), fields)
         };
-        let requested = members.add.len();
-        let (changed, errors) = self.save_group(request, members).await?;
-        if errors.len() < requested {
-            result.add_field("members");
-        }
+        let (changed, errors) = self.save_group(request, members, &mut result).await?;
         if let Some(group) = changed {
             result.attributes = group.attributes;
             let name = single_value("group_name", &group.group_name);
@@ -348,11 +347,12 @@ impl Import {
 
     /// Creates or changes a group together with its members, in one request if the names fit into
     /// one. A rejected member does not prevent changes of other members. Returns the changed group
-    /// and the errors for rejected members.
+    /// and the errors for rejected members, and notes the added ones in `result`.
     async fn save_group(
         &self,
         request: GroupRequest,
         members: MemberChanges,
+        result: &mut ImportResult,
     ) -> Result<(Option<Group>, Vec<Error>)> {
         // The first accepted request carries the attributes. Later ones only add members.
         let mut next_request = request;
@@ -365,7 +365,10 @@ impl Import {
                 break;
             }
             match self.send_group(&next_request, part.clone()).await {
-                Ok(changed) => group = Some(changed),
+                Ok(changed) => {
+                    group = Some(changed);
+                    note_added(result, &part);
+                }
                 Err(error) if is_empty || !error.rejects_one_line(self.skips_denied) => {
                     return Err(error);
                 }
@@ -382,8 +385,11 @@ impl Import {
                     }
                     // A limit of 0 bytes gives one member per part.
                     for member in parts(part, 0) {
-                        match self.send_group(&next_request, member).await {
-                            Ok(changed) => group = Some(changed),
+                        match self.send_group(&next_request, member.clone()).await {
+                            Ok(changed) => {
+                                group = Some(changed);
+                                note_added(result, &member);
+                            }
                             Err(error) if error.rejects_one_line(self.skips_denied) => {
                                 errors.push(error)
                             }
@@ -417,6 +423,16 @@ impl Import {
                 client.update_group_with_members(change, members).await?
             }
         })
+    }
+}
+
+fn note_added(result: &mut ImportResult, members: &MemberChanges) {
+    for member in &members.add {
+        if let MemberName::Account(AccountName::Login(name))
+        | MemberName::Group(GroupName::Name(name)) = member
+        {
+            result.add_member(name);
+        }
     }
 }
 

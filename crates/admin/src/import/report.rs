@@ -5,11 +5,11 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use quorid_api::Attribute;
+use quorid_api::{Attribute, proto::SourceRun};
 use quorid_directory::UniqueValueKey;
 use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts, lines::InvalidImportLine};
 
-use super::{Import, ledger::Ledger};
+use super::{Import, ledger::Ledger, sync::Outcome};
 use crate::{
     Error, ErrorKind, Result,
     model::names::{is_set, values},
@@ -20,6 +20,9 @@ pub const GROUP: &str = "group:";
 
 /// Position of a result that belongs to no line.
 pub const NO_LINE: FilePosition = FilePosition { line: 0, bytes: 0 };
+
+/// Maximum number of names in [`ImportResult::new_members`].
+const NEW_MEMBERS_MAX: usize = 100;
 
 /// Receives the results of an import, in the order of the lines. An error stops the import.
 pub trait Report {
@@ -42,6 +45,13 @@ pub trait Report {
 
     /// A line was imported as it is, with a remark.
     fn warn(&mut self, position: FilePosition, name: &str, text: &str);
+
+    /// The parser has skipped the lines with these numbers, or has a remark about them.
+    fn warn_about_lines(&mut self, warnings: Vec<(u64, String)>) {
+        for (line, text) in warnings {
+            self.warn(FilePosition { line, bytes: 0 }, "", &text);
+        }
+    }
 
     /// All following results are for groups.
     fn begin_groups(&mut self) {}
@@ -69,6 +79,17 @@ pub trait Report {
 
     /// A sync has added the group `inner` to the group `outer`, or removed it from there.
     fn nests(&mut self, _inner: &str, _outer: &str, _is_added: bool) {}
+
+    /// A sync has its plan, and begins to apply it.
+    fn begin_sync(&mut self) {}
+
+    /// A sync has ended without an interruption.
+    fn end_sync(&mut self, _outcome: Outcome) {}
+
+    /// The result of a sync, for the servers to record. `abort_error` has interrupted it.
+    fn source_run(&self, _abort_error: Option<&Self::Error>) -> SourceRun {
+        SourceRun::default()
+    }
 }
 
 /// The access that a sync takes from a user.
@@ -214,6 +235,10 @@ pub struct ImportResult {
     pub real_name: String,
     /// Number of members that the source names for a group.
     pub members: usize,
+    /// Number of members that a group gets.
+    pub members_added: usize,
+    /// The names of the first of them.
+    pub new_members: Vec<String>,
     /// Names of the fields that the import sets in this account or group.
     pub fields: Vec<String>,
     /// Attributes of the imported account or group, except a POSIX number that the server assigns.
@@ -246,10 +271,21 @@ impl ImportResult {
             id: String::new(),
             real_name: String::new(),
             members: 0,
+            members_added: 0,
+            new_members: Vec::new(),
             fields,
             attributes: Vec::new(),
             content: 0,
             warning: None,
+        }
+    }
+
+    /// Notes that this group gets a member.
+    pub(super) fn add_member(&mut self, name: &str) {
+        self.add_field("members");
+        self.members_added += 1;
+        if self.new_members.len() < NEW_MEMBERS_MAX {
+            self.new_members.push(name.to_owned());
         }
     }
 

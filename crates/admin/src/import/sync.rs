@@ -62,6 +62,8 @@ use crate::model::names::values;
 
 /// Prefix of the ID of a live source.
 const LIVE_PREFIX: &str = "ldap:";
+/// Prefix of the ID of a source of files.
+const FILE_PREFIX: &str = "import:";
 const EMPLOYEE_NUMBER: &str = "employee_number";
 
 /// A source of users, with the options of this run.
@@ -111,6 +113,22 @@ impl Mode {
 }
 
 impl Source {
+    /// The source of files with this name, such as `hr`.
+    #[must_use]
+    pub fn file(name: &str, adopts: bool, skips_inactive: bool) -> Self {
+        Self {
+            id: format!("{FILE_PREFIX}{name}"),
+            mode: Mode::Sync,
+            adopts,
+            skips_inactive,
+        }
+    }
+
+    /// The name that [`file`](Self::file) was given. `None` for other sources.
+    pub(super) fn file_name(&self) -> Option<&str> {
+        self.id.strip_prefix(FILE_PREFIX)
+    }
+
     /// The stored LDAP source with this name.
     pub(crate) fn live(name: &str, adopts: bool) -> Self {
         Self {

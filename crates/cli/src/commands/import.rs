@@ -10,26 +10,22 @@ pub(crate) mod source;
 mod spool;
 mod sync;
 
-use std::{future::ready, io::BufRead, panic::resume_unwind, path::PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
-use futures_util::{Stream, StreamExt as _, stream};
 pub(crate) use groups::{ImportGroupsArgs, import_groups};
-use quorid_admin::import::{Import, report::Recorder};
+use quorid_admin::import::{Action, Import, Reader, report::Recorder};
 use quorid_directory::Schema;
 pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
 use quorid_formats::{
     ReadOptions,
     columns::{ImportColumnRules, mapping},
-    lines::{ImportReadError, ParsedImportLine},
 };
 use quorid_lab::interrupted;
 pub(crate) use report::ENTRIES;
 use report::{ImportReporter, Noun};
 pub(crate) use spool::EncryptedSpool;
-pub(crate) use sync::{SyncOptions, source_name};
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
+pub(crate) use sync::source_name;
 
 use crate::{
     commands::{
@@ -40,7 +36,6 @@ use crate::{
         context::Context,
         destination::{CliOutputDestination, check_not_overwritten},
         errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-        terminal::CliOutputWriter,
     },
 };
 
@@ -120,7 +115,7 @@ pub(crate) struct ImportAccountsArgs {
     #[arg(long)]
     update: bool,
     #[command(flatten)]
-    sync: SyncOptions,
+    sync: sync::SyncArgs,
     /// Email an invitation to each user in the file who cannot log in yet
     #[arg(long)]
     invite: bool,
@@ -211,7 +206,8 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
         check_not_overwritten(&args.source.file, rejected, "--rejected")?;
     }
     let (source, origin) = source::open(&args.source, AccountFileFormat::Csv)?;
-    if source.format == AccountFileFormat::Ldif && args.layout != layout::LayoutArgs::default() {
+    let options = args.layout.add_to(args.import_options.read_options());
+    if source.format == AccountFileFormat::Ldif && options.describe_hr_export() {
         let name = &origin.name;
         let why = format!("{name} is LDIF, so the options for HR exports do not apply");
         return Err(CommandFailure::usage(why).hint("use --map and --ignore"));
@@ -220,7 +216,6 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
         invitation::check_possible(context).await?;
     }
     let schema = schema::load_schema(context).await?;
-    let options = args.layout.add_to(args.import_options.read_options());
     let updates_existing = args.update || args.sync.sync.is_some();
     let columns = column_rules(schema, &options, updates_existing)?;
     let lines = AccountImportFileReader::open_with_storage(
@@ -240,7 +235,7 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
         args.import_options,
         &columns,
         invite,
-        args.sync,
+        args.sync.action(),
         context,
     )
     .await
@@ -249,29 +244,20 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
 /// Imports all accounts of a source, then its groups, and prints the summary. With `invite`, it
 /// invites the accounts.
 pub(crate) async fn import_lines(
-    mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
+    lines: Reader<'static>,
     origin: SourceInfo,
     import_options: AccountImportOptions,
     columns: &ImportColumnRules<'static>,
     invite: Option<SendOptions>,
-    sync: SyncOptions,
+    action: Action,
     context: &Context,
 ) -> CommandResult {
-    let in_flight = usize::from(import_options.in_flight);
     let rejected = import_options.open_rejected().await?;
-    // The remainder is what an LDIF source has besides accounts, mainly its groups.
-    if let Some((line, text)) = lines
-        .remainder
-        .as_ref()
-        .and_then(|remainder| remainder.warning)
-    {
-        context.out.warn(&format!("line {line}: {text}"));
-    }
     context.out.warn_all(columns.warnings());
     let import = Import {
         client: context.client(import_options.dry_run),
         schema: columns.schema.clone(),
-        in_flight,
+        in_flight: import_options.in_flight.into(),
         update: columns.update,
         creates_groups: true,
         skips_denied: false,
@@ -280,17 +266,8 @@ pub(crate) async fn import_lines(
     let mut report = Recorder::new(report, &import);
     // `Some` makes the report collect the accounts to invite.
     report.imported = invite.map(|_| Vec::new());
-    let out = context.out;
-    let importing = async {
-        if let Some(source) = sync.source() {
-            return sync::run(source, &sync, lines, &import, &mut report, out).await;
-        }
-        let remainder = lines.remainder.take();
-        let lines = read_in_thread(lines, in_flight, out);
-        import.run(lines, remainder, &mut report).await
-    };
     let result = tokio::select! {
-        result = importing => result,
+        result = Box::pin(import.run_file(lines, action, &mut report)) => result,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
     let mut report = report.into_report();
@@ -306,27 +283,4 @@ pub(crate) async fn import_lines(
     let import_result = report.finish_with(&origin.name, None, invited.as_ref().ok());
     let invited = invited.map_err(|failure| failure.after("the accounts were imported"))?;
     import_result.and(invited.into_result())
-}
-
-/// Reads the lines in a thread of its own, with room for `capacity` unprocessed lines. If the
-/// import stops early, the thread ends when it sends its next line, or when the process exits.
-fn read_in_thread(
-    mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
-    capacity: usize,
-    out: CliOutputWriter,
-) -> impl Stream<Item = Result<ParsedImportLine, ImportReadError>> {
-    let (sender, receiver) = mpsc::channel(capacity);
-    let reader = std::thread::spawn(move || {
-        for line in lines.by_ref() {
-            if sender.blocking_send(line).is_err() {
-                break;
-            }
-        }
-        source::show_warnings(&lines.warnings, out);
-    });
-    // After the last line, `reader_exit` joins the reader and yields no item. It passes on a panic
-    // of the reader, which would otherwise look like the end of a complete file.
-    let reader_exit =
-        stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
-    ReceiverStream::new(receiver).chain(reader_exit.filter_map(|()| ready(None)))
 }

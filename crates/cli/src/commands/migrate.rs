@@ -7,7 +7,10 @@ use std::{
 
 use clap::{Args, Subcommand};
 use quorid_admin::{
-    import::sync::{Mode, Source},
+    import::{
+        Action, SyncOptions,
+        sync::{Mode, Source},
+    },
     sources::{
         connection::{LdapConnection, LdapServerAddress},
         reader,
@@ -212,7 +215,11 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> CommandR
         args.options,
         &columns,
         None,
-        import::SyncOptions::for_migration(source, args.approve, has_referrals),
+        Action::Sync(SyncOptions {
+            source,
+            approved: args.approve.unwrap_or(0),
+            has_referrals,
+        }),
         context,
     )
     .await

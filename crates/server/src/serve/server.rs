@@ -286,6 +286,7 @@ impl RunningServer {
             expiry,
             phase: phase_receiver,
             large_responses: LargeResponseLimit::default(),
+            imports: Arc::new(tokio::sync::Semaphore::new(Frontend::IMPORTS_MAX)),
             started,
             backups: BackupPlaces::default(),
             entrance: Entrance::default(),

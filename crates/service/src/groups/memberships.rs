@@ -1,8 +1,8 @@
 //! Reads the direct members of many groups at once, for syncs and exports.
 
 use quorid_directory::{
-    DirectoryObject, GroupMembership, MEMBER_RULE, ObjectId, ObjectKind, ObjectSelector, Origin,
-    Time, origins_of,
+    DirectoryObject, GroupMembership, MEMBER_RULE, ObjectId, ObjectKind, ObjectSelector,
+    ObjectView as _, Origin, Time, origins_of,
 };
 
 use super::Groups;

@@ -55,6 +55,23 @@ impl Permissions<'_> {
         self.authorize(caller, Action::Operate, what).await
     }
 
+    /// Checks that the client may create users, before the server parses its file. Each line is
+    /// authorized again when it is imported.
+    pub async fn authorize_import(self, caller: &Caller) -> Result<(), ServiceError> {
+        self.service.refresh_permissions(caller).await?;
+        let action = Action::Create(ObjectKind::User, &[]);
+        self.authorize(caller, action, "importing users")
+            .await
+            .map(drop)
+    }
+
+    /// Checks that the client may import MFA methods.
+    pub async fn authorize_credential_import(self, caller: &Caller) -> Result<(), ServiceError> {
+        self.authorize_admin(caller, "importing totp_seed")
+            .await
+            .map(drop)
+    }
+
     /// Checks that the client is an admin, and that this server is the leader.
     pub(crate) async fn authorize_cluster_change(
         self,

@@ -41,7 +41,10 @@ impl TruncatedField {
 
 impl Planner {
     /// Adds all rows of a file. Fails if the file is empty or cut off.
-    pub fn read_file(&mut self, reader: &mut AccountImportFileReader<'_, impl BufRead>) -> Result {
+    pub(in crate::import) fn read_file(
+        &mut self,
+        reader: &mut AccountImportFileReader<'_, impl BufRead>,
+    ) -> Result {
         if reader.remainder.is_some() {
             return Err(
                 Error::invalid("only CSV and JSON files can be synchronized")

@@ -41,6 +41,10 @@ pub struct Outcome {
     pub held_back: usize,
     /// Why a part of a sync was not applied, and which part was.
     pub failure: Option<Error>,
+    /// Whether `failure` is only about invalid rows, and everything else was applied.
+    pub has_only_invalid_rows: bool,
+    /// The approval that a file needs, if it was not given.
+    pub approval: Option<usize>,
 }
 
 /// The reasons why a run that was not interrupted has applied only a part of its plan.
@@ -60,6 +64,17 @@ struct Failures {
 }
 
 impl Failures {
+    fn has_only_invalid_rows(&self) -> bool {
+        let others = [
+            &self.lockout,
+            &self.member_removal,
+            &self.withdrawal,
+            &self.returning_user,
+            &self.waiting_gain,
+        ];
+        self.invalid_row.is_some() && others.into_iter().all(Option::is_none)
+    }
+
     /// The one error that the run returns. Access that could not be revoked takes precedence.
     fn most_important(self) -> Option<Error> {
         self.lockout
@@ -83,18 +98,24 @@ impl Plan {
         let skipped = skipped
             .filter(|row| matches!(row.action, Action::Skip))
             .count();
-        let failure = match self.threshold_error.take() {
-            Some(threshold_error) => Some(
-                self.run_terminations(import, threshold_error, report)
-                    .await?,
-            ),
-            None => self.run_all(import, report).await?,
-        };
-        Ok(Outcome {
+        let mut outcome = Outcome {
             skipped,
-            held_back: self.writer.held_back.len() + self.waiting_gain_count(),
-            failure,
-        })
+            ..Outcome::default()
+        };
+        if let Some(threshold_error) = self.threshold_error.take() {
+            outcome.approval = Some(self.losses.len());
+            let failure = self.run_terminations(import, threshold_error, report);
+            outcome.failure = Some(failure.await?);
+        } else {
+            let failures = self.run_all(import, report).await?;
+            if failures.returning_user.is_some() {
+                outcome.approval = Some(self.losses.len() + self.returning.len());
+            }
+            outcome.has_only_invalid_rows = self.is_complete && failures.has_only_invalid_rows();
+            outcome.failure = failures.most_important();
+        }
+        outcome.held_back = self.writer.held_back.len() + self.waiting_gain_count();
+        Ok(outcome)
     }
 
     /// Number of users and groups whose new access waits until the source's LDAP servers agree.
@@ -107,12 +128,12 @@ impl Plan {
         self.approval.saturating_sub(self.losses.len())
     }
 
-    /// Applies the whole plan, lockouts first. Returns the reason if a part was not applied.
+    /// Applies the whole plan, lockouts first. Returns the reasons if a part was not applied.
     async fn run_all<R: Report>(
         &mut self,
         import: &Import,
         report: &mut Recorder<R>,
-    ) -> Result<Option<Error>, R::Error> {
+    ) -> Result<Failures, R::Error> {
         let mut failures = Failures {
             lockout: self.disable(import, report).await?,
             ..Failures::default()
@@ -127,7 +148,7 @@ impl Plan {
         }
         self.report_losses(report)?;
         written?;
-        Ok(failures.most_important())
+        Ok(failures)
     }
 
     /// Applies everything except the lockouts, and notes in `failures` what was not applied.

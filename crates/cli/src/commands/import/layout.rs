@@ -3,7 +3,7 @@
 use clap::Args;
 use quorid_formats::{DateFormat, Preset, ReadOptions};
 
-#[derive(Args, Debug, Default, PartialEq, Eq)]
+#[derive(Args, Debug)]
 pub(super) struct LayoutArgs {
     /// Expect the column names that this system uses in its exports; implies --ignore-others
     #[arg(long, value_enum, value_name = "SYSTEM")]

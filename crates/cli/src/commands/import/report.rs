@@ -3,16 +3,16 @@
 //! A *sync* is an import that makes the directory match its source, so it can also disable users
 //! and remove them from groups. A *line* is one record of the source, even if that is not a file.
 
-use std::{fmt, io::Write as _, time::Instant};
+use std::{io::Write as _, time::Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use quorid_admin::import::{
     report::{Effect, GROUP, Gain, ImportResult, Loss, NO_LINE, Rejection, Report},
     sync::Outcome,
+    totals::Totals,
 };
 use quorid_api::{AccountName, proto::SourceRun};
 use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
-use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{FilePosition, SourceInfo};
@@ -63,24 +63,8 @@ const VALUES: Noun = Noun {
     many: "values",
 };
 
-/// Numbers of accounts or groups that an import has created, updated, left unchanged and rejected.
-#[derive(Clone, Copy, Debug, Default, Serialize)]
-struct ImportOutcomeCounts {
-    created: u64,
-    updated: u64,
-    unchanged: u64,
-    rejected: u64,
-}
-
-impl fmt::Display for ImportOutcomeCounts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} created, {} updated, {} unchanged, {} rejected",
-            self.created, self.updated, self.unchanged, self.rejected
-        )
-    }
-}
+/// Maximum number of the parser's warnings that are printed.
+const WARNINGS_MAX: usize = 20;
 
 /// The results that only a sync has.
 #[derive(Default)]
@@ -89,9 +73,6 @@ struct SyncResults {
     enabled: Vec<String>,
     /// Usernames of the existing accounts that the source took over.
     adopted: Vec<String>,
-    skipped: usize,
-    /// Number of users who were disabled or left a group.
-    losses: u32,
     /// Why a part of the source was not applied.
     failure: Option<CommandFailure>,
 }
@@ -105,21 +86,12 @@ pub(super) struct ImportReporter {
     seconds: Option<f64>,
     /// Accounts of the lines that were not rejected. `None` unless they are to be invited.
     pub(super) imported: Option<Vec<AccountName>>,
-    /// Counts of the accounts, or of the groups if `only_groups` is set.
-    accounts: ImportOutcomeCounts,
-    /// Counts of the imported groups. None while accounts are imported, and for sources without
-    /// groups.
-    groups: Option<ImportOutcomeCounts>,
+    totals: Totals,
     /// Counts of the source's entries and values that are not imported, because Quorid has no use
     /// for them.
     ignored_items: IgnoredLdifItemCounts,
     /// Unknown columns that were ignored because of `--ignore-others`.
     pub(super) ignored: Vec<String>,
-    /// Number of invalid values that accounts were imported without.
-    invalid_values: u64,
-    /// Number of users that the import deleted because the migrated LDAP server does not have them.
-    /// None if nobody was deleted.
-    deleted: Option<u64>,
     sync: Option<SyncResults>,
     /// What messages call one record of the source: a line or an entry.
     unit: Noun,
@@ -127,8 +99,6 @@ pub(super) struct ImportReporter {
     /// of accounts.
     pub(super) only_groups: bool,
     is_dry_run: bool,
-    /// Highest line number that has been processed; 0 if none has.
-    last_line: u64,
     /// The files of a source that has several, each with the byte position of its last record.
     pub(super) files: Vec<(String, u64)>,
     /// Whether a dry run leaves out the unchanged accounts.
@@ -153,35 +123,21 @@ impl ImportReporter {
             started: Instant::now(),
             seconds: None,
             imported: None,
-            accounts: ImportOutcomeCounts::default(),
-            groups: None,
+            totals: Totals::default(),
             ignored_items: IgnoredLdifItemCounts::default(),
             ignored: Vec::new(),
-            invalid_values: 0,
-            deleted: None,
             sync: None,
             unit: origin.unit,
             only_groups: false,
             is_dry_run,
-            last_line: 0,
             files: Vec::new(),
             hides_unchanged: false,
             rejected_file: file,
         })
     }
 
-    /// The counts of the groups once `begin_groups` was called, and those of the accounts before.
-    fn current_counts(&mut self) -> &mut ImportOutcomeCounts {
-        self.groups.as_mut().unwrap_or(&mut self.accounts)
-    }
-
     fn count(&mut self, position: FilePosition, effect: Effect) {
-        let counts = self.current_counts();
-        match effect {
-            Effect::Created => counts.created += 1,
-            Effect::Updated => counts.updated += 1,
-            Effect::Unchanged => counts.unchanged += 1,
-        }
+        self.totals.count(position.line, effect);
         self.advance(position);
     }
 
@@ -197,20 +153,6 @@ impl ImportReporter {
 
     fn show_above_progress(&self, text: &str) -> CommandResult {
         self.progress.suspend(|| self.show(text))
-    }
-
-    pub(super) fn begin_sync(&mut self) {
-        self.sync.get_or_insert_default();
-    }
-
-    pub(super) fn end_sync(&mut self, outcome: Outcome) {
-        // A sync that failed before it accepted any user, such as one that needs `--approve`, sends
-        // no invitations.
-        self.imported
-            .take_if(|accounts| accounts.is_empty() && outcome.failure.is_some());
-        let sync = self.sync.get_or_insert_default();
-        sync.skipped = outcome.skipped;
-        sync.failure = outcome.failure.map(CommandFailure::from);
     }
 
     /// Writes a rejection to the file of `--rejected`, or to standard error.
@@ -253,34 +195,11 @@ impl ImportReporter {
         Ok(())
     }
 
-    fn advance(&mut self, position: FilePosition) {
-        self.last_line = self.last_line.max(position.line);
-        self.progress.set_position(position.bytes);
-        self.progress.set_message(self.counts_text());
-    }
-
-    /// Returns the result of a sync, as the servers record it for the source.
-    pub(super) fn source_run(&self, abort_error: Option<&CommandFailure>) -> SourceRun {
-        let sync_failure = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
-        let failure = abort_error.or(sync_failure);
-        SourceRun {
-            error: failure.map_or_else(String::new, |failure| failure.message.clone()),
-            summary: self.counts_text(),
-            losses: self.sync.as_ref().map_or(0, |sync| sync.losses),
-            rejected: self.accounts.rejected.try_into().unwrap_or(u32::MAX),
-            ..Default::default()
+    fn advance(&self, position: FilePosition) {
+        if !self.progress.is_hidden() {
+            self.progress.set_position(position.bytes);
+            self.progress.set_message(self.totals.to_string());
         }
-    }
-
-    fn counts_text(&self) -> String {
-        let mut text = self.accounts.to_string();
-        if let Some(sync) = &self.sync {
-            text.extend((sync.skipped > 0).then(|| format!(", {} skipped", sync.skipped)));
-            text.extend((sync.losses > 0).then(|| format!(", {} losing access", sync.losses)));
-        }
-        text.extend(self.deleted.map(|count| format!(", {count} deleted")));
-        text.extend(self.groups.map(|groups| format!("; groups: {groups}")));
-        text
     }
 
     /// Tells the user about entries and values of the import source that were ignored.
@@ -296,33 +215,34 @@ impl ImportReporter {
 
     fn summary_json(&self, complete: bool, seconds: f64) -> Value {
         let mut summary = json!({
-            "created": self.accounts.created,
-            "updated": self.accounts.updated,
-            "unchanged": self.accounts.unchanged,
-            "rejected": self.accounts.rejected,
-            "invalid_values": self.invalid_values,
+            "created": self.totals.accounts.created,
+            "updated": self.totals.accounts.updated,
+            "unchanged": self.totals.accounts.unchanged,
+            "rejected": self.totals.accounts.rejected,
+            "invalid_values": self.totals.left_out,
             "ignored": self.ignored,
-            "last_line": self.last_line,
+            "last_line": self.totals.last_line,
             "complete": complete,
             "dry_run": self.is_dry_run,
             "seconds": seconds,
         });
         if self.only_groups {
-            summary["already_there"] = json!(self.accounts.updated + self.accounts.unchanged);
+            summary["already_there"] =
+                json!(self.totals.accounts.updated + self.totals.accounts.unchanged);
         }
-        if let Some(groups) = &self.groups {
+        if let Some(groups) = &self.totals.groups {
             summary["groups"] = json!(groups);
             summary["passed_over"] = json!(self.ignored_items.entries);
             summary["left_out"] = json!(self.ignored_items.values);
         }
-        if let Some(deleted) = self.deleted {
-            summary["deleted"] = json!(deleted);
+        if self.totals.deleted > 0 {
+            summary["deleted"] = json!(self.totals.deleted);
         }
         if let Some(sync) = &self.sync {
             summary["enabled"] = json!(sync.enabled);
             summary["adopted"] = json!(sync.adopted);
-            summary["skipped"] = json!(sync.skipped);
-            summary["losses"] = json!(sync.losses);
+            summary["skipped"] = json!(self.totals.skipped);
+            summary["losses"] = json!(self.totals.losses);
         }
         summary
     }
@@ -359,10 +279,10 @@ impl ImportReporter {
             }
             to_json(&summary)?
         } else if dry_run {
-            format!("dry run: {}; nothing was changed", self.counts_text())
+            format!("dry run: {}; nothing was changed", self.totals)
         } else {
-            let rate = self.accounts.created as f64 / seconds.max(0.001);
-            let counts = self.counts_text();
+            let rate = self.totals.accounts.created as f64 / seconds.max(0.001);
+            let counts = self.totals;
             let invited = invited.map_or_else(String::new, |summary| format!("\n{summary}"));
             format!("{counts} in {seconds:.1} s ({rate:.0} created/s){invited}")
         };
@@ -379,13 +299,13 @@ impl ImportReporter {
         if let Some(failure) = abort_error {
             return Err(self.explain_abort(source, failure));
         }
-        let rejected = self.accounts.rejected + self.groups.map_or(0, |groups| groups.rejected);
-        if rejected + self.invalid_values == 0 {
+        let rejected = self.totals.rejected();
+        if rejected + self.totals.left_out == 0 {
             return Ok(());
         }
         let clauses = [
             self.unit.clause(rejected, "rejected", dry_run),
-            VALUES.clause(self.invalid_values, "left out", dry_run),
+            VALUES.clause(self.totals.left_out, "left out", dry_run),
         ];
         let clauses: Vec<_> = clauses.into_iter().flatten().collect();
         let why = format!("{source}: {}", clauses.join(", and "));
@@ -395,14 +315,14 @@ impl ImportReporter {
 
     /// Adds to the error that stopped the import how far it got, and how to continue.
     fn explain_abort(&self, source: &str, failure: CommandFailure) -> CommandFailure {
-        let nothing_processed = self.last_line == 0;
-        let position = format!("{} {}", self.unit.one, self.last_line);
+        let nothing_processed = self.totals.last_line == 0;
+        let position = format!("{} {}", self.unit.one, self.totals.last_line);
         let done = if nothing_processed {
             format!("{source}: nothing was imported")
         } else if self.is_dry_run {
             format!("{source} was read up to {position}")
         } else {
-            let counts = self.counts_text();
+            let counts = self.totals;
             format!("{source} was imported up to {position}, {counts}")
         };
         // Do not suggest a retry after a dry run, or if the same input would be rejected again.
@@ -445,7 +365,7 @@ impl Report for ImportReporter {
     }
 
     fn deleted(&mut self, username: &str) -> CommandResult {
-        *self.deleted.get_or_insert_default() += 1;
+        self.totals.deleted += 1;
         let text = match (self.out.is_json(), self.is_dry_run) {
             (true, _) => to_json(&json!({"login_name": username, "action": "delete"}))?,
             (false, true) => format!("{} would be deleted", escape(username)),
@@ -455,7 +375,7 @@ impl Report for ImportReporter {
     }
 
     fn loses(&mut self, username: &str, loss: &Loss) -> CommandResult {
-        self.sync.get_or_insert_default().losses += 1;
+        self.totals.losses += 1;
         let text = if self.out.is_json() {
             let action = if loss.is_disabled { "disable" } else { "leave" };
             to_json(&json!({"login_name": username, "action": action, "groups": loss.groups}))?
@@ -489,7 +409,7 @@ impl Report for ImportReporter {
     }
 
     fn rejected(&mut self, position: FilePosition, line: Rejection) -> CommandResult {
-        self.current_counts().rejected += 1;
+        self.totals.reject(position.line);
         self.advance(position);
         let failure = CommandFailure::from(line.error);
         let line = ReportLine {
@@ -501,7 +421,7 @@ impl Report for ImportReporter {
     }
 
     fn left_out(&mut self, position: FilePosition, name: &str, message: String) -> CommandResult {
-        self.invalid_values += 1;
+        self.totals.left_out += 1;
         let line = ReportLine {
             login_name: name.to_owned(),
             cause: Cause::ValueLeftOut,
@@ -516,8 +436,40 @@ impl Report for ImportReporter {
         self.progress.suspend(|| self.out.warn(&text));
     }
 
+    fn warn_about_lines(&mut self, warnings: Vec<(u64, String)>) {
+        self.progress.suspend(|| {
+            for (line, text) in warnings.iter().take(WARNINGS_MAX) {
+                self.out.warn(&format!("line {line}: {text}"));
+            }
+            if warnings.len() > WARNINGS_MAX {
+                let remaining = warnings.len() - WARNINGS_MAX;
+                self.out.warn(&format!("and {remaining} more such lines"));
+            }
+        });
+    }
+
+    fn begin_sync(&mut self) {
+        self.sync.get_or_insert_default();
+    }
+
+    fn end_sync(&mut self, outcome: Outcome) {
+        // A sync that failed before it accepted any user, such as one that needs `--approve`, sends
+        // no invitations.
+        self.imported
+            .take_if(|accounts| accounts.is_empty() && outcome.failure.is_some());
+        self.totals.skipped = outcome.skipped;
+        self.sync.get_or_insert_default().failure = outcome.failure.map(CommandFailure::from);
+    }
+
+    fn source_run(&self, abort_error: Option<&CommandFailure>) -> SourceRun {
+        let sync_failure = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
+        let failure = abort_error.or(sync_failure);
+        self.totals
+            .source_run(failure.map(|failure| failure.message.clone()))
+    }
+
     fn begin_groups(&mut self) {
-        self.groups.get_or_insert_default();
+        self.totals.groups.get_or_insert_default();
     }
 
     fn report_ignored_items(&mut self, counts: IgnoredLdifItemCounts) {

@@ -10,13 +10,7 @@ use clap::Args;
 use quorid_formats::{detect_format, encoding::Encoding, text::TextDecodingReader};
 
 use super::{AccountFileFormat, SourceInfo, report::LINES};
-use crate::shared::{
-    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    terminal::CliOutputWriter,
-};
-
-/// Maximum number of a reader's warnings that are printed.
-const WARNINGS_MAX: usize = 20;
+use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 /// The file of an import.
 #[derive(Args, Debug)]
@@ -72,15 +66,4 @@ pub(super) fn open(
             .unwrap_or(default_format),
     };
     Ok((ImportInputStream { input, format }, origin))
-}
-
-/// Prints the reader's warnings about lines that it accepted.
-pub(super) fn show_warnings(warnings: &[(u64, String)], out: CliOutputWriter) {
-    for (line, text) in warnings.iter().take(WARNINGS_MAX) {
-        out.warn(&format!("line {line}: {text}"));
-    }
-    if warnings.len() > WARNINGS_MAX {
-        let remaining = warnings.len() - WARNINGS_MAX;
-        out.warn(&format!("and {remaining} more such lines"));
-    }
 }

@@ -16,6 +16,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use axum::{body::Body, response::Response};
 use http::{StatusCode, request::Parts};
 use parking_lot::{Mutex, MutexGuard};
+use quorid_admin::import::Survey;
 use quorid_directory::{ObjectId, ObjectSelector, Role};
 use quorid_service::ServiceError;
 use strum::{Display, EnumString};
@@ -115,8 +116,8 @@ struct ImportProgress {
     new_groups: Vec<(String, usize)>,
     /// Whether the import creates or changes anything.
     has_changes: bool,
-    /// Unknown columns that were ignored.
-    ignored: Vec<String>,
+    /// What parsing has found, such as the columns that are ignored.
+    survey: Survey,
     /// The file, until the import begins.
     upload: Option<UploadedImportFile>,
     /// The columns of a CSV file, which the visitor can map to fields.
@@ -176,10 +177,19 @@ impl ImportProgress {
             first_created: Vec::new(),
             new_groups: Vec::new(),
             has_changes: false,
-            ignored: Vec::new(),
+            survey: Survey::default(),
             upload: None,
             columns: Vec::new(),
         }
+    }
+
+    /// The state before the first line of a file is imported.
+    fn after(survey: Survey) -> Self {
+        let mut progress = Self::new();
+        for warning in &survey.warnings {
+            progress.remark_on_file(warning);
+        }
+        Self { survey, ..progress }
     }
 
     fn enter(&mut self, phase: ImportPhase) {
@@ -257,16 +267,21 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
 async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, ServiceError> {
     let reject = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
     let name = upload.name.clone();
-    let (parsed, columns) = upload.read_in_pool(&visit.web).await?;
-    let parsed =
-        parsed.map_err(|why| format!("The file cannot be read: {}.", file::for_console(&why)));
-    let mut state = match parsed {
-        Ok((state, lines)) => {
+    let (survey, columns) = upload.survey(&visit.web).await?;
+    let survey = survey.map_err(|error| {
+        format!(
+            "The file cannot be read: {}.",
+            file::for_console(&error.message)
+        )
+    });
+    let mut state = match survey {
+        Ok(survey) => {
             let client = visit.client().dry_run();
-            let state = Mutex::new(state);
+            let state = Mutex::new(ImportProgress::after(survey));
             // The preview lists the missing groups, and the visitor then decides about them.
             let creates_groups = true;
-            if let Err(error) = run::import(lines, client, creates_groups, &state).await {
+            let result = run::import(&visit.web, &upload, client, creates_groups, &state).await;
+            if let Err(error) = result {
                 let (status, why) = problem::plan_failure(&error)?;
                 return reject(status, &format!("Nothing was changed. {why}"));
             }

@@ -109,14 +109,17 @@ impl Plan {
         let is_nesting = matches!(step, Step::AddGroups | Step::RemoveGroups);
         let mut refusal = None;
         let group = &mut self.groups.list[request.group];
-        if errors.len() < request.members.len()
-            && let Some(entry) = &mut group.entry
-            && let Some(result) = &mut entry.result
+        let failed: HashSet<_> = errors.iter().map(|(index, _)| *index).collect();
+        let mut result = group.entry.as_mut().and_then(|entry| entry.result.as_mut());
+        let members = request.members.iter().enumerate();
+        for (_, RequestMember { name, .. }) in members.filter(|(index, _)| !failed.contains(index))
         {
-            result.add_field("members");
-        }
-        for (index, RequestMember { name, .. }) in request.members.iter().enumerate() {
-            if is_nesting && errors.iter().all(|(failed, _)| *failed != index) {
+            match &mut result {
+                Some(result) if request.is_added => result.add_member(name),
+                Some(result) => result.add_field("members"),
+                None => {}
+            }
+            if is_nesting {
                 report.nests(name, &group.name, request.is_added);
             }
         }

@@ -68,9 +68,9 @@ impl RealmPlan {
         // user has their groups, and so their roles, only now.
         let approval_error = self.plan.hold_back_privileged(&import.client).await?;
         Ok(Outcome {
-            skipped: 0,
             held_back: self.plan.writer.held_back.len(),
             failure: lockout_failure.or(withdrawal_failure).or(approval_error),
+            ..Outcome::default()
         })
     }
 

@@ -112,8 +112,8 @@ fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
 /// Creates the first section: the mapping form, or the counts of the current phase.
 fn summary(visit: &Visit, file_name: &str, state: &ImportProgress) -> PageSection {
     let mut section = PageSection::new(file_name);
-    if !state.ignored.is_empty() {
-        section = section.fact("Ignored columns", state.ignored.join(", "));
+    if !state.survey.ignored.is_empty() {
+        section = section.fact("Ignored columns", state.survey.ignored.join(", "));
     }
     let rejected = format!("{} lines", state.rejected.count());
     let processed = state.created + state.unchanged + state.rejected.count();

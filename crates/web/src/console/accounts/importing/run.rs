@@ -1,13 +1,13 @@
-//! Runs the importer of the command line for an uploaded file, and keeps its results for the page.
+//! Runs the importer for an uploaded file, and keeps its results for the page.
 
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
-use futures_util::{FutureExt as _, stream};
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use quorid_admin::{
-    Error, ErrorKind,
+    Error,
     import::{
-        Import,
+        Action, Import, Upload,
         report::{Effect, GROUP, ImportResult, Recorder, Rejection, Report},
     },
 };
@@ -18,14 +18,11 @@ use quorid_service::Fault;
 
 use super::{
     CREATE_GROUPS, ImportJob, ImportPhase, ImportProgress,
-    file::{Lines, UploadedImportFile},
+    file::{UploadedImportFile, for_console},
     page::SHOWN_MAX,
     rejections::RejectedImportLine,
 };
 use crate::{Web, console::visit::Visit, html::problem};
-
-/// Number of lines that an import sends at the same time.
-const IN_FLIGHT: usize = 16;
 
 impl ImportJob {
     /// Starts an import whose preview the visitor has confirmed. It stops when the visitor's
@@ -39,7 +36,7 @@ impl ImportJob {
             let Some(upload) = state.upload.take() else {
                 return;
             };
-            *state = ImportProgress::new();
+            *state = ImportProgress::after(std::mem::take(&mut state.survey));
             state.enter(ImportPhase::Running);
             upload
         };
@@ -48,7 +45,8 @@ impl ImportJob {
         let creates_groups = visit.form.find(CREATE_GROUPS).is_some();
         tokio::spawn(async move {
             let run = async {
-                let phase = match self.run(&web, upload, client, creates_groups).await {
+                let result = import(&web, &upload, client, creates_groups, &self.state).await;
+                let phase = match result {
                     Ok(()) => ImportPhase::Done,
                     Err(error) => ImportPhase::Stopped(match problem::plan_failure(&error) {
                         Ok((_, why)) => why,
@@ -70,46 +68,32 @@ impl ImportJob {
             self.state.lock().enter(ImportPhase::Stopped(why));
         }
     }
-
-    async fn run(
-        &self,
-        web: &Web,
-        upload: UploadedImportFile,
-        client: Client,
-        creates_groups: bool,
-    ) -> quorid_admin::Result {
-        // The preview has kept only the file, so it is parsed again.
-        let (parsed, _csv_columns) = upload
-            .read_in_pool(web)
-            .await
-            .map_err(|error| Error::new(ErrorKind::Fault, error.to_string()))?;
-        // Parsing returns a new progress, which already has its remarks and the lines that it has
-        // rejected. That replaces the empty one which the page has shown since `begin`.
-        let (mut progress, lines) = parsed.map_err(Error::input)?;
-        progress.enter(ImportPhase::Running);
-        *self.state.lock() = progress;
-        import(lines, client, creates_groups, &self.state).await
-    }
 }
 
-/// Imports the lines, or only validates them if the client makes dry runs.
+/// Imports a file, or only validates it if the client makes dry runs. Waits while the server runs
+/// too many other imports.
 pub(super) async fn import(
-    lines: Lines,
+    web: &Web,
+    upload: &UploadedImportFile,
     client: Client,
     creates_groups: bool,
     state: &Mutex<ImportProgress>,
 ) -> quorid_admin::Result {
+    let _permit = web.frontend.imports.acquire().await;
+    let input = upload.input(web);
     let import = Import {
         client,
-        schema: lines.schema,
-        in_flight: IN_FLIGHT,
-        update: false,
+        schema: input.schema.clone(),
+        in_flight: Upload::IN_FLIGHT,
+        update: input.update,
         creates_groups,
         skips_denied: true,
     };
+    let action = Action::Import {
+        rejects_seeds: !upload.may_import_seeds,
+    };
     let mut report = Recorder::new(Tally(state), &import);
-    let accounts = stream::iter(lines.accounts.into_iter().map(Ok).collect::<Vec<_>>());
-    import.run(accounts, lines.others, &mut report).await
+    Box::pin(import.run_file(input, action, &mut report)).await
 }
 
 /// Counts the results in the state that the page shows.
@@ -145,7 +129,8 @@ impl Report for Tally<'_> {
     }
 
     fn rejected(&mut self, position: FilePosition, line: Rejection) -> quorid_admin::Result {
-        let line = RejectedImportLine::new(position.line, &line.login_name, &line.error.message);
+        let why = for_console(&line.error.message);
+        let line = RejectedImportLine::new(position.line, &line.login_name, &why);
         self.0.lock().rejected.push(line);
         Ok(())
     }

@@ -1,0 +1,189 @@
+//! `Bulk.ImportFile`: imports or syncs an uploaded file on this server.
+
+mod collector;
+mod wording;
+
+use std::{mem::take, sync::Arc};
+
+use bytes::Bytes;
+use clap::ValueEnum;
+use quorid_api::{
+    AccountName, Client, INVITATIONS_MAX,
+    proto::{ImportFileRequest, ImportReport},
+};
+use quorid_directory::SourceSettings;
+use quorid_formats::ReadOptions;
+use quorid_service::{ReadConsistency, ServiceError};
+use tokio::sync::OwnedSemaphorePermit;
+use zeroize::Zeroizing;
+
+use self::{collector::Collector, wording::Wording};
+use super::{Action, Import, SyncOptions, Upload, report::Recorder, sync::Source};
+use crate::{
+    Error, Result,
+    call::{Call, CallResult},
+    status::CallError,
+};
+
+/// Maximum number of values of a repeated option. Each is compared with each column.
+const OPTIONS_MAX: usize = 100;
+
+impl Call<'_> {
+    pub(crate) async fn import_file(
+        self,
+        mut request: ImportFileRequest,
+    ) -> CallResult<ImportReport> {
+        let content = Zeroizing::new(take(&mut request.file));
+        let permissions = self.service.permissions();
+        permissions.authorize_import(self.caller).await?;
+        let action = action(&request)?;
+        let Ok(permit) = Arc::clone(&self.frontend.imports).try_acquire_owned() else {
+            return Err(CallError::busy("this server is running too many imports"));
+        };
+        let objects = self.service.objects();
+        let schema = objects.fresh_schema(self.caller, ReadConsistency::Linearizable);
+        let upload = Upload {
+            content: Bytes::from_owner(Content {
+                bytes: content,
+                _permit: permit,
+            }),
+            format: choice("format", &request.format)?,
+            encoding: non_empty(&request.encoding)
+                .map(str::parse)
+                .transpose()
+                .map_err(|why: String| invalid("encoding", &why))?,
+            options: read_options(&request)?,
+            update: request.update || matches!(action, Action::Sync(_)),
+            schema: schema.await?,
+        };
+
+        // Each request of the import is authenticated anew, so a revocation stops it.
+        let mut caller = self.caller.clone().after_request();
+        caller.dry_run |= request.dry_run;
+        let client = Call::new(self.frontend, &caller).client();
+        if request.invite {
+            // A dry run without any accounts checks the permission and the email settings.
+            client.dry_run().send_invitations(&[], false, None).await?;
+        }
+        let surveyed = upload.clone();
+        let survey = self.frontend.threads.run_in_pool(move || surveyed.survey());
+        let survey = survey.await.map_err(ServiceError::from)?;
+        let survey =
+            survey.map_err(|error| invalid("file", &Wording::PLAIN.apply(&error.message)))?;
+        if survey.has_seeds {
+            permissions.authorize_credential_import(self.caller).await?;
+        }
+
+        let import = Import {
+            client,
+            schema: upload.schema.clone(),
+            in_flight: Upload::IN_FLIGHT,
+            update: upload.update,
+            creates_groups: true,
+            // The CLI stops at a denied line. The caller's role is known here, so a denial concerns
+            // only its line, such as that of an admin.
+            skips_denied: true,
+        };
+        let invites = request.invite && !caller.dry_run;
+        let mut report = Recorder::new(Collector::new(survey, invites), &import);
+        // `upload` keeps the permit until the call ends.
+        let mut result = Box::pin(import.run_file(upload.clone(), action, &mut report)).await;
+        let mut report = report.into_report();
+        if result.is_ok()
+            && let Some(accounts) = report.to_invite.take()
+        {
+            result = invite(&import.client, &accounts, &mut report.invited).await;
+        }
+        self.at_current_revision(report.finish(result.err(), caller.dry_run)?)
+    }
+}
+
+/// An uploaded file. It counts as a running import while any thread still reads it, even after its
+/// client has gone.
+struct Content {
+    bytes: Zeroizing<Vec<u8>>,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Content {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Queues invitations, and counts them in `invited`.
+async fn invite(client: &Client, accounts: &[AccountName], invited: &mut u64) -> Result {
+    for batch in accounts.chunks(INVITATIONS_MAX) {
+        let again = false;
+        let results = client.send_invitations(batch, again, None).await;
+        let results = results.map_err(|error| Error::from(error).context("cannot invite users"))?;
+        let queued = results.iter().filter(|result| result.skipped.is_empty());
+        *invited += queued.count() as u64;
+    }
+    Ok(())
+}
+
+fn action(request: &ImportFileRequest) -> Result<Action, CallError> {
+    if request.sync.is_empty() {
+        let sync_options = [
+            ("approve", request.approve > 0),
+            ("adopt", request.adopt),
+            ("skip_inactive", request.skip_inactive),
+        ];
+        if let Some((field, _)) = sync_options.iter().find(|(_, is_set)| *is_set) {
+            return Err(invalid(field, "this option needs `sync`"));
+        }
+        return Ok(Action::Import {
+            rejects_seeds: false,
+        });
+    }
+    let name = SourceSettings::check_name(&request.sync).map_err(|why| invalid("sync", why))?;
+    Ok(Action::Sync(SyncOptions {
+        source: Source::file(&name, request.adopt, request.skip_inactive),
+        approved: request.approve as usize,
+        has_referrals: false,
+    }))
+}
+
+fn read_options(request: &ImportFileRequest) -> Result<ReadOptions, CallError> {
+    let list = |field, values: &[String]| {
+        if values.len() > OPTIONS_MAX {
+            return Err(invalid(field, &format!("use at most {OPTIONS_MAX} values")));
+        }
+        Ok(values.to_vec())
+    };
+    Ok(ReadOptions {
+        preset: choice("preset", &request.preset)?,
+        map: list("map", &request.map)?,
+        ignore: list("ignore", &request.ignore)?,
+        ignore_others: request.ignore_others,
+        date_format: choice("date_format", &request.date_format)?,
+        time_zone: non_empty(&request.time_zone).map(str::to_owned),
+        active_statuses: list("active_status", &request.active_status)?,
+        inactive_statuses: list("inactive_status", &request.inactive_status)?,
+        username: non_empty(&request.username).map(str::to_owned),
+        skip_without_username: request.skip_without_username,
+    })
+}
+
+/// Parses an option that has the same values as on the command line.
+fn choice<T: ValueEnum>(field: &str, text: &str) -> Result<Option<T>, CallError> {
+    let Some(text) = non_empty(text) else {
+        return Ok(None);
+    };
+    let ignore_case = true;
+    T::from_str(text, ignore_case).map(Some).map_err(|_| {
+        let values = T::value_variants().iter().filter_map(T::to_possible_value);
+        let names: Vec<_> = values.map(|value| value.get_name().to_owned()).collect();
+        invalid(field, &format!("use one of {}", names.join(", ")))
+    })
+}
+
+fn non_empty(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
+}
+
+fn invalid(field: &str, why: &str) -> CallError {
+    let error = CallError::from(Error::invalid(why).context(field));
+    error.with_metadata([("field", field.to_owned())])
+}
