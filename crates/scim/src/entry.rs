@@ -1,7 +1,7 @@
 //! Conversion between JSON and attribute values for SCIM, and the typed entries of lists such as
 //! `emails`.
 
-use quorid_directory::{AttributeSyntax, AttributeValue, SchemaAttribute, is_true};
+use quorid_directory::{AttributeSyntax, AttributeValue, OPENS_APP, SchemaAttribute, is_true};
 use serde_json::{Value as Json, json};
 
 use super::{
@@ -48,6 +48,10 @@ pub(super) fn to_json(row: &SchemaAttribute, value: &AttributeValue, base: &str)
     match (row.syntax, value) {
         (_, AttributeValue::Number(number)) => Json::from(*number),
         (AttributeSyntax::Flag, AttributeValue::Text(text)) => Json::from(is_true(text)),
+        // Apps are not SCIM resources, so they have no URL.
+        (AttributeSyntax::Reference, AttributeValue::Text(id)) if row.number == OPENS_APP => {
+            json!({VALUE: id})
+        }
         (AttributeSyntax::Reference, AttributeValue::Text(id)) => {
             json!({VALUE: id, "$ref": ScimResourceType::User.location(base, id)})
         }
