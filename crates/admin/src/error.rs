@@ -1,5 +1,7 @@
 //! The error of a spec or a plan. Each interface maps it to its own.
 
+use std::collections::BTreeMap;
+
 use quorid_api::{Code, Reason, Rejected};
 
 /// Result of checking a spec or executing a plan.
@@ -71,6 +73,17 @@ impl Error {
     /// Creates an error of the kind [`Refused`](ErrorKind::Refused).
     pub(crate) fn refused(reason: Reason, message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Refused(reason), message)
+    }
+
+    /// Creates the error that a server would return with this code.
+    pub fn rejected(code: Code, reason: Reason, message: impl Into<String>) -> Self {
+        let rejected = Rejected {
+            code,
+            reason,
+            message: message.into(),
+            metadata: BTreeMap::new(),
+        };
+        quorid_api::Error::Rejected(rejected).into()
     }
 
     /// Adds a next step.

@@ -15,7 +15,7 @@ async fn commands_and_files_change_the_same_source_and_never_print_its_password(
          --store-passwords --paused --skip-test"
     );
     site.succeed(&words(&add));
-    assert_eq!(site.refuse(&words(&add)), (Some(2), "USAGE".into()));
+    assert_eq!(site.refuse(&words(&add)), (Some(1), "VALUE_TAKEN".into()));
 
     let modify = "source modify corp --store-passwords=false --skip-test --output json";
     let shown: Value = serde_json::from_str(&site.succeed(&words(modify))).expect("JSON");

@@ -92,7 +92,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
                  the name now with quorid free-name"
             }
             (None, Some(holder)) => &format!("quorid user show {holder}"),
-            (None, None) => "quorid group list --output json",
+            (None, None) => detail("group_id").and(Some("quorid group list --output json"))?,
         },
         Reason::ChangesGone => {
             let floor = detail("floor_revision")?;
