@@ -4,9 +4,9 @@
 //! verifier that was computed elsewhere.
 
 use quorid_directory::{
-    Action, AttributeEdit, DirectoryObject, HashChange, LOGIN_NAME, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Schema,
-    SchemaViolation, app::App, is_oauth_client,
+    Action, AttributeEdit, DirectoryObject, FeatureLevel, HashChange, LOGIN_NAME, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId,
+    Schema, SchemaViolation, TOKEN_FORMAT, app::App, is_oauth_client,
 };
 use quorid_runtime::{access::AccessDenied, seams::BoxFuture};
 use quorid_state::ReadView;
@@ -52,6 +52,7 @@ impl<'a> Objects<'a> {
                     .passwords()
                     .check_may_supply_hashes(caller, &principal)?;
             }
+            let sets_app_option = edits_app_option(&new.edits);
             let mut operation = Operation::Create {
                 id: self.new_object_id(),
                 kind: new.kind,
@@ -66,6 +67,10 @@ impl<'a> Objects<'a> {
             self.service
                 .check_growth(caller, new.request, &operation)
                 .await?;
+            if sets_app_option {
+                self.check_app_options(caller, &principal, operation.clone())
+                    .await?;
+            }
             // The operation is always a `Create`. It was built before the hash, for `check_growth`.
             if let Some(password) = &new.password
                 && let Operation::Create {
@@ -224,8 +229,8 @@ impl<'a> Objects<'a> {
         Ok(())
     }
 
-    /// Rejects a change that adds a contradiction to the options of an app. It compares the app
-    /// with the result of a dry run, so contradictions that the app already has are tolerated.
+    /// Rejects a creation or change that adds a contradiction to the options of an app. It compares
+    /// the app with the result of a dry run, so contradictions that it already has are tolerated.
     async fn check_app_options(
         self,
         caller: &Caller,
@@ -242,10 +247,14 @@ impl<'a> Objects<'a> {
         let Some(after) = view.dry_run(&command)?.object.filter(is_oauth_client) else {
             return Ok(());
         };
-        let Some(before) = view.object(&after.id)? else {
-            return Ok(());
+        let added = match view.object(&after.id)? {
+            Some(before) => App::parse(&after).added_violations(&App::parse(&before)),
+            // Servers of earlier versions accept such an app, and all must answer alike.
+            None if view.level()? < FeatureLevel::SAFE_DEFAULTS => return Ok(()),
+            // A migration copies a client with whatever Keycloak has allowed.
+            None if !after.text(TOKEN_FORMAT).is_empty() => return Ok(()),
+            None => App::parse(&after).violations(),
         };
-        let added = App::parse(&after).added_violations(&App::parse(&before));
         let Some(violation) = added.first() else {
             return Ok(());
         };

@@ -151,15 +151,22 @@ async fn modify_and_plans_reject_only_a_new_violation() {
         directory.lookup("wiki")["attributes"].get("public_client"),
         None
     );
-    directory.succeed(&[
+    let key_option = format!("--set=client_key={CLIENT_KEY}");
+    let create = [
         "service",
         "create",
         "old",
         "--set=redirect_uri=https://old.example.org/callback",
         "--set=open_to=groups",
         "--set=public_client=true",
-        &format!("--set=client_key={CLIENT_KEY}"),
-    ]);
+        &key_option,
+    ];
+    assert_eq!(
+        directory.refuse(&create),
+        (Some(1), "SCHEMA_VIOLATION".to_owned())
+    );
+    // Only a migrated client can be created with a violation.
+    directory.succeed(&[&create[..], &["--set=token_format=keycloak"]].concat());
     for line in [
         "app modify old --display-name Old",
         "modify old --set allows_registration=true --set open_to=everybody",
