@@ -175,6 +175,9 @@ impl Sso<'_> {
             self.service
                 .submit(caller, principal.clone(), operation)
                 .await?;
+            if caller.dry_run {
+                return Ok(self.read_overview()?);
+            }
             // The update has no effect if a concurrent change came first, so read the result and
             // compare everything except its version.
             let current = self.service.node.read()?.sso_configuration()?;
