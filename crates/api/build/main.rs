@@ -34,7 +34,8 @@ const PRINTED: &[&str] = &[
 ];
 
 /// Fields of the `PRINTED` messages that need `serde` options, as (field, options).
-const EXCEPTIONS: [(&str, &str); 7] = [
+const EXCEPTIONS: [(&str, &str); 8] = [
+    ("AccessHolder.account_kind", "skip"),
     ("AttributeDefinition.kinds", r#"rename = "of""#),
     ("Confirmation.pending", "skip"),
     ("LackingFeature.fallback", "skip"),

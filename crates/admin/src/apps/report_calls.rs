@@ -128,7 +128,7 @@ fn parse_query(query: proto::AccessQuery) -> Result<Request, RequestError> {
     Ok(Request {
         query: Query {
             account: account.transpose()?,
-            resource: resource_name(&query.resource)?,
+            resource: resource_name(&query)?,
             ..Query::default()
         },
         time: query.time.map(time),
@@ -144,10 +144,15 @@ fn parse_query(query: proto::AccessQuery) -> Result<Request, RequestError> {
     })
 }
 
-fn resource_name(name: &str) -> Result<Option<ObjectSelector>, RequestError> {
-    (!name.is_empty())
-        .then(|| convert::object_name(name))
-        .transpose()
+fn resource_name(query: &proto::AccessQuery) -> Result<Option<ObjectSelector>, RequestError> {
+    match (query.resource.as_str(), query.group.as_str()) {
+        ("", "") => Ok(None),
+        (name, "") => convert::object_name(name).map(Some),
+        ("", name) => convert::group_name(name).map(Some),
+        _ => Err(RequestError::Message(
+            "specify either `resource` or `group`, not both".to_owned(),
+        )),
+    }
 }
 
 /// Converts a timestamp. Times before 1970 are clamped to the epoch.
@@ -193,6 +198,7 @@ fn certificate((name, changed): (String, Time)) -> proto::AccessEntry {
         account: Some(proto::AccessHolder {
             login_name: name,
             kind: "certificate".to_owned(),
+            account_kind: "certificate".to_owned(),
             ..proto::AccessHolder::default()
         }),
         resource: Some(proto::AccessResource {
@@ -299,14 +305,15 @@ fn change(change: Change) -> proto::AccessChange {
 }
 
 fn holder(holder: Holder) -> proto::AccessHolder {
+    let (kind, account_kind) = if holder.kind == ObjectKind::Service {
+        ("service", "service")
+    } else {
+        ("person", "user")
+    };
     proto::AccessHolder {
         id: holder.id.to_string(),
-        kind: if holder.kind == ObjectKind::Service {
-            "service"
-        } else {
-            "person"
-        }
-        .to_owned(),
+        kind: kind.to_owned(),
+        account_kind: account_kind.to_owned(),
         login_name: holder.login_name,
         real_name: holder.real_name,
         has_second_factor: holder.has_factor,

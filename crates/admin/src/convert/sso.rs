@@ -10,7 +10,7 @@ use quorid_service::{
     SsoConfigurationOverview, SsoUpdate,
 };
 
-use super::{RequestError, account_name, timestamp};
+use super::{RequestError, account_name, free_json::to_struct, timestamp};
 
 /// Converts a gRPC request to change the configuration of single sign-on.
 pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, RequestError> {
@@ -102,9 +102,14 @@ fn signing_key(key: &SsoSigningKey) -> proto::SsoSigningKey {
 pub(crate) fn preview_request(
     request: proto::PreviewClaimsRequest,
 ) -> Result<PreviewRequest, RequestError> {
+    let app = account_name(&request.app)?;
+    let account = match request.account.as_str() {
+        "" => app.clone(),
+        name => account_name(name)?,
+    };
     Ok(PreviewRequest {
-        app: account_name(&request.app)?,
-        account: account_name(&request.account)?,
+        app,
+        account,
         scope: request.scope,
         resource: request.resource,
     })
@@ -115,6 +120,9 @@ pub(crate) fn claims_preview(preview: Preview) -> proto::ClaimsPreview {
     proto::ClaimsPreview {
         refusal: preview.refusal.unwrap_or_default(),
         requirements: preview.requirements,
+        assertion: preview.assertion.clone().map(to_struct),
+        id_token: preview.id_token.clone().map(to_struct),
+        access_token: preview.access_token.clone().map(to_struct),
         assertion_json: preview.assertion.map(json).unwrap_or_default(),
         id_token_json: preview.id_token.map(json).unwrap_or_default(),
         access_token_json: preview.access_token.map(json).unwrap_or_default(),
