@@ -2,7 +2,6 @@
 
 mod calls;
 pub mod entry;
-pub(crate) mod level;
 pub mod names;
 pub(crate) mod requests;
 pub mod schema;

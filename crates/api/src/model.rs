@@ -27,6 +27,16 @@ impl Client {
         Ok(self.read(read, request).await?.attributes)
     }
 
+    /// Returns the cluster's feature level. `None` if the server is too old to tell, which means
+    /// that the level is at most 15.
+    pub async fn feature_level(&self, read: Read) -> Result<Option<u32>, Error> {
+        let request = ListAttributesRequest {
+            read: Some(self.read_options(read)),
+        };
+        let level = self.read(read, request).await?.feature_level;
+        Ok((level != 0).then_some(level))
+    }
+
     /// Adds an attribute to the schema and returns it with the number that the server assigned.
     pub async fn add_attribute(&self, new: NewAttribute) -> Result<AttributeDefinition, Error> {
         let request = AddAttributeRequest {

@@ -1,17 +1,13 @@
 //! Reads the service account of an app, an API or an M2M app.
 
-use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read};
+use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read, Reason};
 use quorid_directory::{AttributeValue, DirectoryObject, Schema, is_oauth_client};
 use quorid_formats::SERVICE;
 
 use super::attribute::{CALLS_API, CLIENT_ALIAS};
 use crate::{
-    Error, Result,
-    model::{
-        level, names,
-        names::{Names, single_value},
-        requests::new_service,
-    },
+    Error, ErrorKind, Result,
+    model::{names, names::Names},
 };
 
 /// Finds an app, an API or an M2M app by its name. Fails for other accounts.
@@ -50,16 +46,10 @@ pub async fn get(
     }
 }
 
-/// Whether the feature level supports a flag. Uses a dry run, because not every admin may read the
-/// feature level.
-pub(crate) async fn supports(
-    flag: &str,
-    name: &str,
-    names: &Names,
-    client: &Client,
-) -> Result<bool> {
-    let sample = new_service(name, vec![single_value(names.actual(flag), "true")]);
-    level::accepts(&client.dry_run(), sample).await
+/// The error for a name that belongs to no app.
+pub(crate) fn not_found(name: &str) -> Error {
+    let why = format!("there is no app `{name}`");
+    Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why).hint("quorid app list")
 }
 
 /// Reads the APIs that an app calls, without deleted ones.

@@ -20,8 +20,9 @@ impl Call<'_> {
             .objects()
             .attributes(self.caller, consistency)
             .await?;
-        Ok(found.map(|schema| ListAttributesResponse {
+        Ok(found.map(|(schema, level)| ListAttributesResponse {
             attributes: schema.rows().iter().map(convert::attribute_row).collect(),
+            feature_level: level.0,
         }))
     }
 

@@ -3,11 +3,11 @@
 use clap::{Args, ValueEnum};
 use quorid_api::{AttributeDefinition, Client, Read};
 use quorid_directory::{
-    AttributeNumber, AttributeProperties, Definition, ReadAccess, Schema, WriteAccess,
+    AttributeNumber, AttributeProperties, Definition, FeatureLevel, ReadAccess, Schema, WriteAccess,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, Result};
+use crate::{Error, Result, model::names::builtin_row};
 
 /// An attribute of the site.
 #[derive(Args, Debug, Deserialize, Serialize)]
@@ -129,6 +129,17 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
         }
     }
     Ok(schema)
+}
+
+/// Reads the feature level, which says which attributes and commands the cluster has enabled.
+pub async fn feature_level(client: &Client) -> Result<FeatureLevel> {
+    let level = client.feature_level(Read::Linearizable).await?;
+    Ok(level.map_or(FeatureLevel::OLDEST_SERVED, FeatureLevel))
+}
+
+/// Whether the feature level has a built-in attribute.
+pub(crate) async fn supports(client: &Client, attribute: AttributeNumber) -> Result<bool> {
+    Ok(builtin_row(Schema::builtin(), attribute).level <= feature_level(client).await?)
 }
 
 /// Checks the definition of a custom attribute.

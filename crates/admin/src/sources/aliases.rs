@@ -7,7 +7,7 @@ use quorid_directory::LOGIN_ALIAS;
 use quorid_formats::{ldap::dn::Dn, ldif::LdifEntry};
 
 use super::connection::LdapConnection;
-use crate::{ErrorKind, Result, import::Import, model::level};
+use crate::{ErrorKind, Result, import::Import, model::schema::supports};
 
 /// Adds login aliases to the entries of users.
 #[derive(Default)]
@@ -22,9 +22,7 @@ impl Aliases {
     /// Reads the domains, if the server is Active Directory and the feature level has aliases.
     pub(super) async fn read(server: &mut LdapConnection, import: &Import) -> Result<Self> {
         let Import { client, schema, .. } = import;
-        if !server.root_dse().await?.is_active_directory
-            || !level::supports(client, schema, LOGIN_ALIAS, "user@domain").await?
-        {
+        if !server.root_dse().await?.is_active_directory || !supports(client, LOGIN_ALIAS).await? {
             return Ok(Self::default());
         }
         let mut domains = match read_domains(server).await {

@@ -2,7 +2,8 @@
 //! can add new ones.
 
 use quorid_directory::{
-    Definition, Effect, ObjectView as _, Operation, RequestId, Schema, SchemaAttribute,
+    Definition, Effect, FeatureLevel, ObjectView as _, Operation, RequestId, Schema,
+    SchemaAttribute,
 };
 use quorid_storage::Fault;
 use tracing::info;
@@ -26,14 +27,15 @@ impl Objects<'_> {
         Ok(self.schema())
     }
 
-    /// Returns the attribute definitions to a client that may read the directory.
+    /// Returns the attribute definitions and the feature level to a client that may read the
+    /// directory.
     pub async fn attributes(
         self,
         caller: &Caller,
         consistency: ReadConsistency,
-    ) -> Result<AtRevision<Schema>, ServiceError> {
+    ) -> Result<AtRevision<(Schema, FeatureLevel)>, ServiceError> {
         let (view, _) = self.service.authorize_reader(caller, consistency).await?;
-        AtRevision::read_from(&view, view.schema().clone())
+        AtRevision::read_from(&view, (view.schema().clone(), view.level()?))
     }
 
     /// Adds a new attribute that an admin defines. Returns the attribute with its new number.

@@ -10,13 +10,11 @@ use quorid_directory::{
 use super::{Document, ReceiverEntry};
 use crate::{
     Result,
-    apps::{
-        stored,
-        stored::{supports, to_service},
-    },
+    apps::{stored, stored::to_service},
     model::{
         entry::{Entry, Values},
-        names::{Names, default_name},
+        names::Names,
+        schema::supports,
     },
 };
 
@@ -78,5 +76,5 @@ async fn needs_flag(
     let is_stored = urls
         .iter()
         .all(|(attribute, url)| service.texts(*attribute).any(|old| old == url.as_str()));
-    Ok(!is_stored && supports(default_name(ALLOWS_PLAIN_HTTP), name, names, client).await?)
+    Ok(!is_stored && supports(client, ALLOWS_PLAIN_HTTP).await?)
 }

@@ -28,7 +28,7 @@ use super::{
 use crate::{
     Result,
     import::{Import, difference::AccountDiff},
-    model::{level, names::values},
+    model::{names::values, schema::supports},
 };
 
 /// The rules by which a source writes accounts.
@@ -54,9 +54,7 @@ impl Writer {
             Mode::Sync | Mode::Live | Mode::Realm => source.id.clone(),
             Mode::Migration => format!("migrate:{}", source.id),
         };
-        // The feature level is probed by a dry run with an example value.
-        let supports_bookkeeping =
-            level::supports(client, schema, SOURCE_ATTRIBUTES, "sample").await?;
+        let supports_bookkeeping = supports(client, SOURCE_ATTRIBUTES).await?;
         Ok(Self {
             origin,
             supports_bookkeeping,

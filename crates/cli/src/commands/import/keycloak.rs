@@ -30,10 +30,8 @@ use quorid_admin::{
         sync::{RealmPlan, RealmPlanner},
     },
 };
-use quorid_api::{Attribute, AttributeDefinition, Client, NewAccount, NewAttribute, Reason};
-use quorid_directory::{
-    ALLOWS_PLAIN_HTTP, DirectorySetting, FeatureLevel, KEYCLOAK_SOURCE, Schema,
-};
+use quorid_api::{AttributeDefinition, Client, NewAttribute};
+use quorid_directory::{DirectorySetting, KEYCLOAK_SOURCE, Schema};
 use quorid_formats::{
     entries::IgnoredLdifItemCounts,
     keycloak::{CLAIMED_VALUES_MAX, Site, Survey, UserRules},
@@ -207,7 +205,7 @@ async fn migrate(
     let options = Options {
         deletes: args.delete,
         allows_short_secrets: args.short_secrets,
-        level: feature_level(rules.columns.schema, context).await?,
+        level: quorid_admin::model::schema::feature_level(&context.client).await?,
         now: SystemTime::now(),
     };
     let site = Arc::clone(&rules.site);
@@ -350,33 +348,6 @@ impl Progress for ProgressPrinter<'_> {
 
     fn warn(&mut self, warning: &str) {
         self.context.out.warn(warning);
-    }
-}
-
-/// Returns `SAFE_DEFAULTS` if the cluster has at least that feature level, or else `OLDEST_SERVED`.
-/// Probes with a dry run, because that is the only method available to every admin.
-async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<FeatureLevel> {
-    // The probe sets `ALLOWS_PLAIN_HTTP`, which a cluster below `SAFE_DEFAULTS` rejects with one of
-    // the two reasons below. Such a cluster accepts http:// URLs without that attribute, so a
-    // migration loses nothing.
-    let probe_account = NewAccount {
-        login_name: "keycloak".to_owned(),
-        service: true,
-        attributes: vec![Attribute {
-            name: schema.name(ALLOWS_PLAIN_HTTP).name.into_owned(),
-            values: vec!["true".to_owned()],
-        }],
-        ..NewAccount::default()
-    };
-    match context.client.dry_run().create_account(probe_account).await {
-        Err(quorid_api::Error::Rejected(why))
-            if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
-        {
-            Ok(FeatureLevel::OLDEST_SERVED)
-        }
-        // Any other rejection, such as a taken username, is not about the feature level.
-        Ok(_) | Err(quorid_api::Error::Rejected(_)) => Ok(FeatureLevel::SAFE_DEFAULTS),
-        Err(error) => Err(error.into()),
     }
 }
 
