@@ -6,13 +6,16 @@
 pub mod access;
 pub mod attribute;
 pub mod batch;
+mod calls;
 pub(crate) mod export;
 pub mod groups;
 pub mod keys;
 pub mod logout;
+mod message;
 pub mod metadata;
 pub mod plan;
 mod report_calls;
+mod resource;
 pub mod spec;
 mod sso_calls;
 pub mod stored;

@@ -9,6 +9,7 @@
 //! **Invariant:** applying an export removes what the file omits only on the cluster that its
 //! `exported_from` names.
 
+pub(crate) mod app_attributes;
 pub mod authors;
 pub mod difference;
 mod directory;

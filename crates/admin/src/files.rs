@@ -1,6 +1,9 @@
 //! Access to the files and documents that a spec names.
 
-use std::{io, path::Path};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
 
 use futures_util::future::BoxFuture;
 
@@ -24,6 +27,30 @@ pub trait Files: Sync {
                 "documents can only be fetched from the command line",
             ))
         })
+    }
+}
+
+/// Texts that a form or a request has in place of files. The name of each is its position.
+#[derive(Default)]
+pub struct Pasted(Vec<String>);
+
+impl Pasted {
+    /// Adds a text, and returns its name for a spec.
+    pub fn add(&mut self, text: &str) -> PathBuf {
+        self.0.push(text.to_owned());
+        (self.0.len() - 1).to_string().into()
+    }
+}
+
+impl Files for Pasted {
+    fn read(&self, path: &Path) -> io::Result<String> {
+        let position = path.to_str().and_then(|name| name.parse::<usize>().ok());
+        let text = position.and_then(|position| self.0.get(position));
+        text.cloned().ok_or(io::ErrorKind::NotFound.into())
+    }
+
+    fn describe(&self, what: &str, _: &Path) -> String {
+        what.to_owned()
     }
 }
 

@@ -39,6 +39,6 @@ pub use self::{
     cluster::invitation_calls::shared_email,
     convert::change as change_message,
     error::{Error, ErrorKind, Result},
-    files::Files,
+    files::{Files, Pasted},
     local::client,
 };

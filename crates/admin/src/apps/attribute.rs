@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use quorid_directory::app_options::flags;
 
+pub(crate) const DESCRIPTION: &str = "description";
 pub const REDIRECT_URI: &str = "redirect_uri";
 pub const LOGOUT_URI: &str = "logout_uri";
 pub const LOGOUT_NOTICE_ADDRESS: &str = "logout_notice_address";

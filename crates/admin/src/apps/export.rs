@@ -48,10 +48,18 @@ impl Exporter {
     ) -> Option<(AppSpec, bool)> {
         let mut app = service.clone();
         names.normalize(&mut app.attributes);
-        let list = |attribute| non_default(values(&app, attribute).to_vec());
-        let one = |attribute| values(&app, attribute).first().cloned();
-        let stored = to_service(&app);
-        let Grants { api_scopes, roles } = Grants::read(&app, &self.access);
+        let spec = self.spec(&app, services);
+        let has_address = spec.url.is_some();
+        // A service is exported as an app only if its entry would be accepted when applied.
+        (is_client(&app) && spec.clone().check(&NoFiles).is_ok()).then_some((spec, has_address))
+    }
+
+    /// The options of an app whose attributes have their default names.
+    pub(super) fn spec(&self, app: &Account, services: &[Account]) -> AppSpec {
+        let list = |attribute| non_default(values(app, attribute).to_vec());
+        let one = |attribute| values(app, attribute).first().cloned();
+        let stored = to_service(app);
+        let Grants { api_scopes, roles } = Grants::read(app, &self.access);
         // Only a service for which tokens are issued can have groups.
         let is_audience = App::parse(&stored).is_audience();
         // A deleted API has only its id, which no file can name.
@@ -61,12 +69,12 @@ impl Exporter {
             let name = service.map(|service| &service.login_name);
             name.or(other.map(|account| &account.login_name)).cloned()
         };
-        let calls: Vec<_> = values(&app, CALLS_API)
+        let calls: Vec<_> = values(app, CALLS_API)
             .iter()
             .filter_map(called_name)
             .collect();
-        let open_to = self.access.open_to(&app);
-        let spec = AppSpec {
+        let open_to = self.access.open_to(app);
+        AppSpec {
             name: app.login_name.clone(),
             // An empty preset means none. Without it, the preset with the app's name would apply
             // and add its URLs.
@@ -75,7 +83,7 @@ impl Exporter {
             redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
             logout_uris: list(LOGOUT_URI).unwrap_or_default(),
             logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
-            groups: is_audience.then(|| self.access.group_names(&app)),
+            groups: is_audience.then(|| self.access.group_names(app)),
             // Needed only without groups, to tell access for everybody from access for nobody.
             everybody: (is_audience && open_to.groups().is_empty())
                 .then_some(open_to == OpenTo::Everybody),
@@ -104,10 +112,7 @@ impl Exporter {
             saml_scope: one(SAML_SCOPE),
             saml_relay_state: one(SAML_RELAY_STATE),
             ..AppSpec::default()
-        };
-        let has_address = spec.url.is_some();
-        // A service is exported as an app only if its entry would be accepted when applied.
-        (is_client(&app) && spec.clone().check(&NoFiles).is_ok()).then_some((spec, has_address))
+        }
     }
 }
 

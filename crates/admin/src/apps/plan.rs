@@ -5,7 +5,7 @@
 //!
 //! An app is stored as a service account. Its *spec* has the requested properties, and a *grant*
 //! gives a group one of its scopes or roles. A plan is applied in two steps: [`Plan::prepare`],
-//! then [`Plan::finish`].
+//! then [`Plan::finish`]. A single app is applied by [`save()`] instead.
 
 mod access;
 mod attributes;
@@ -15,6 +15,7 @@ mod draft;
 mod groups;
 mod omitted;
 mod saml;
+mod save;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,17 +34,19 @@ use quorid_directory::{
 };
 use quorid_formats::SERVICE;
 
-use self::{attributes::StoredApp, groups::GroupChanges};
+pub(crate) use self::save::changed_meanwhile;
+pub use self::save::{Intent, Request, Saved, save};
+use self::{attributes::StoredApp, groups::GroupChanges, save::is_unfinished};
 use super::{
     attribute::{
-        API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, OPEN_TO, REDIRECT_URI, SAML_KEY,
-        STAFF_CLAIM, WORKLOAD,
+        API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, MAPPED_CLAIM, OPEN_TO, REDIRECT_URI,
+        SAML_ATTRIBUTE, SAML_KEY, STAFF_CLAIM, TOKEN_FORMAT, WORKLOAD,
     },
     groups::AppGroups,
     keys,
     metadata::redirect_hosts,
-    spec::{CheckedSpec, distinct},
-    stored::{self, account_name, is_client, to_service, values},
+    spec::{CheckedSpec, claim_name, distinct},
+    stored::{self, account_name, to_service, values},
     warnings,
 };
 use crate::{
@@ -93,6 +96,8 @@ pub struct Plan {
     /// Service account of the app; `None` if it does not exist yet.
     existing: Option<Account>,
     edits: Vec<AttributeEdit>,
+    /// Custom attributes that differ from the stored ones. Only [`save()`] sets any.
+    custom: Vec<Attribute>,
     names: Names,
     group_changes: GroupChanges,
     /// Called APIs that the same command registers, and claims of attributes that it adds.
@@ -239,6 +244,7 @@ impl Plan {
             changes,
             omitted,
             edits,
+            custom: Vec::new(),
             spec,
             mode,
             existing,
@@ -262,11 +268,21 @@ impl Plan {
 
     /// Asks the servers to validate the planned changes of the app, without making them.
     pub async fn validate(&self, client: &Client) -> Result {
+        self.validated(client).await.map(drop)
+    }
+
+    /// Like [`validate`](Self::validate), and returns the account as it would be.
+    async fn validated(&self, client: &Client) -> Result<Account> {
         let client = client.dry_run();
         // The servers would reject a reference to something that does not exist yet.
-        let is_planned = |attribute: &str, value: &String| {
-            [CALLS_API, CLAIM, STAFF_CLAIM].contains(&attribute)
-                && self.planned_values.contains(value)
+        let is_planned = |attribute: &str, value: &String| match attribute {
+            CALLS_API | CLAIM | STAFF_CLAIM => self.planned_values.contains(value),
+            // A template can name a claim that is left out here.
+            MAPPED_CLAIM | SAML_ATTRIBUTE => self
+                .planned_values
+                .iter()
+                .any(|claim| value.contains(&format!("{{{}}}", claim_name(claim)))),
+            _ => false,
         };
         if let Some(account) = &self.existing {
             let mut edits = self.edits.clone();
@@ -278,11 +294,16 @@ impl Plan {
                     .retain(|value| !is_planned(&edit.attribute, value));
                 was_empty || !edit.values.is_empty()
             });
-            self.update(&client, account.clone(), edits).await?;
+            self.update(
+                &client,
+                account.clone(),
+                edits,
+                self.custom_edits().collect(),
+            )
+            .await
         } else {
-            self.create(&client, is_planned).await?;
+            self.create(&client, is_planned).await
         }
-        Ok(())
     }
 
     /// Creates the account, which nobody can use yet, and changes the groups. After each request, a
@@ -294,49 +315,63 @@ impl Plan {
             Some(account) => account.clone(),
             None => {
                 // Leave out the attributes that make the app usable. `finish` sets them.
-                let is_enabling = |attribute: &str, _: &String| ENABLING.contains(&attribute);
+                let is_enabling = |attribute: &str, _: &String| {
+                    ENABLING.contains(&attribute) || attribute == TOKEN_FORMAT
+                };
                 self.create(client, is_enabling).await?
             }
         };
-        // A block, so that every error from here on passes through `interrupted`.
-        let prepared = async {
-            // The order matters. Apart from grants that only move between groups, old grants are
-            // revoked before access changes, and new ones are granted afterwards. So nobody
-            // combines old access with new grants, or the reverse.
-            let changes = &self.group_changes;
-            update_groups(client, changes.moved_grants(&self.names)).await?;
-            update_groups(client, changes.revocations(&self.names)).await?;
-            // An API without scopes needs no grant, so it gets its scopes before more groups get
-            // access to it.
-            let mut scope_edits = self.edits_for(&account);
-            let is_api_already = is_api(&to_service(&account));
-            scope_edits.retain(|edit| {
-                is_api_already && edit.attribute == API_SCOPE && !edit.values.is_empty()
-            });
-            let account = self.update(client, account, scope_edits).await?;
-            // This precedes the removal of the groups, so that their members keep their sessions.
-            if changes.opens_to_all {
-                let change = self.update_request(&account.id, vec![open_to_everybody()]);
-                client.update_account(change).await?;
-            }
-            update_groups(client, changes.access(&account.id, &self.names)).await?;
-            update_groups(client, changes.grants(&self.names)).await?;
-            Ok(PreparedApp(account))
-        };
-        prepared.await.map_err(|failure| self.interrupted(failure))
+        let prepared = self.change_groups(account, client).await;
+        prepared
+            .map(PreparedApp)
+            .map_err(|failure| self.interrupted(failure))
     }
 
-    /// Sets the remaining attributes, which make a new app usable, and gives it a client secret if
-    /// it needs one.
+    /// Gives and takes the groups' access, scopes and roles.
+    async fn change_groups(&self, account: Account, client: &Client) -> Result<Account> {
+        // The order matters. Apart from grants that only move between groups, old grants are
+        // revoked before access changes, and new ones are granted afterwards. So nobody combines
+        // old access with new grants, or the reverse.
+        let changes = &self.group_changes;
+        update_groups(client, changes.moved_grants(&self.names)).await?;
+        update_groups(client, changes.revocations(&self.names)).await?;
+        // An API without scopes needs no grant, so it gets its scopes before more groups get access
+        // to it.
+        let mut scope_edits = self.edits_for(&account);
+        let is_api_already = is_api(&to_service(&account));
+        scope_edits.retain(|edit| {
+            is_api_already && edit.attribute == API_SCOPE && !edit.values.is_empty()
+        });
+        let account = self
+            .update(client, account, scope_edits, Vec::new())
+            .await?;
+        // This precedes the removal of the groups, so that their members keep their sessions.
+        if changes.opens_to_all {
+            let change = self.update_request(&account.id, vec![open_to_everybody()]);
+            client.update_account(change).await?;
+        }
+        update_groups(client, changes.access(&account.id, &self.names)).await?;
+        update_groups(client, changes.grants(&self.names)).await?;
+        Ok(account)
+    }
+
+    /// Sets the remaining attributes, which make a new app usable, and
+    /// [registers](Self::register) it.
     pub async fn finish(
         &self,
         PreparedApp(account): PreparedApp,
         client: &Client,
     ) -> Result<RegisteredApp> {
+        let edits = self.edits_for(&account);
+        let updated = self.update(client, account, edits, Vec::new()).await;
+        let account = updated.map_err(|failure| self.interrupted(failure))?;
+        self.register(account, client).await
+    }
+
+    /// Gives a saved app a client secret if it needs one, and reads what its settings refer to.
+    pub async fn register(&self, account: Account, client: &Client) -> Result<RegisteredApp> {
         let read = Read::Linearizable;
-        let finished = async {
-            let edits = self.edits_for(&account);
-            let account = self.update(client, account, edits).await?;
+        let registered = async {
             let called_apis = stored::called_apis(&account, read, &self.names, client).await?;
             let service = to_service(&account);
             let app = App::parse(&service);
@@ -361,7 +396,9 @@ impl Plan {
                 saml,
             })
         };
-        finished.await.map_err(|failure| self.interrupted(failure))
+        registered
+            .await
+            .map_err(|failure| self.interrupted(failure))
     }
 
     /// The request for these edits. They use the default names of attributes, which it translates
@@ -404,23 +441,28 @@ impl Plan {
                 .cloned()
                 .collect(),
         });
-        let attributes = attributes.filter(|attribute| !attribute.values.is_empty());
+        let attributes = attributes
+            .chain(self.custom.iter().cloned())
+            .filter(|attribute| !attribute.values.is_empty());
         let new = new_service(&self.spec.name, attributes.collect());
         let mut account = client.create_account(new).await?;
         self.names.normalize(&mut account.attributes);
         Ok(account)
     }
 
+    /// Sends edits of built-in and of custom attributes, if there are any.
     async fn update(
         &self,
         client: &Client,
         account: Account,
         edits: Vec<AttributeEdit>,
+        custom_edits: Vec<AttributeEdit>,
     ) -> Result<Account> {
-        if edits.is_empty() {
+        let mut change = self.update_request(&account.id, edits);
+        change.edits.extend(custom_edits);
+        if change.edits.is_empty() {
             return Ok(account);
         }
-        let change = self.update_request(&account.id, edits);
         let mut account = client.update_account(change).await?;
         self.names.normalize(&mut account.attributes);
         Ok(account)
@@ -439,39 +481,13 @@ impl Plan {
 
     /// The effect of executing the plan.
     pub fn outcome(&self) -> Outcome {
-        if self.existing.is_none() {
+        if self.existing.as_ref().is_none_or(is_unfinished) {
             Outcome::Created
         } else if self.changes.is_empty() {
             Outcome::Unchanged
         } else {
             Outcome::Changed
         }
-    }
-
-    /// Whether creating the app would change an existing one. An interrupted creation does not
-    /// count: it leaves an account that is not an app yet, or an app that is missing only its
-    /// secret.
-    pub fn changes_existing_app(&self) -> bool {
-        self.existing.as_ref().is_some_and(is_client) && !self.changes.is_empty()
-    }
-
-    /// Whether creating the app would take over a service account. An interrupted creation leaves
-    /// an account without credentials, groups or attributes of its own, which does not count.
-    pub async fn adopts_service(&self, client: &Client) -> Result<bool> {
-        let Some(account) = self.existing.as_ref().filter(|account| !is_client(account)) else {
-            return Ok(false);
-        };
-        let has_own_attribute = account
-            .attributes
-            .iter()
-            .any(|attribute| attribute.name != OPEN_TO && !self.decides(&attribute.name));
-        if account.has_password || !account.groups.is_empty() || has_own_attribute {
-            return Ok(true);
-        }
-        let name = account_name(account);
-        let tokens = client.tokens(Some(&name), Read::Linearizable);
-        let secrets = client.client_secrets(Some(&name), Read::Linearizable);
-        Ok(pin!(tokens).try_next().await?.is_some() || pin!(secrets).try_next().await?.is_some())
     }
 }
 

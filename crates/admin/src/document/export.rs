@@ -6,7 +6,7 @@ use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE,
     SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
-    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SiteText, is_true, providers::Permission,
+    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, Schema, SiteText, is_true, providers::Permission,
     provisioning::Protocol,
 };
 
@@ -219,9 +219,17 @@ fn attributes(
     stored: &StoredObject,
     has_key: &dyn Fn(&str) -> bool,
 ) -> Attributes {
-    let listed = stored.attributes.iter().filter_map(|(name, texts)| {
-        let row = directory
-            .schema
+    attributes_table(&directory.schema, stored.attributes.iter(), has_key)
+}
+
+/// Like [`attributes`], for these names and values.
+pub(super) fn attributes_table<'a>(
+    schema: &Schema,
+    stored: impl Iterator<Item = (&'a String, &'a Vec<String>)>,
+    has_key: &dyn Fn(&str) -> bool,
+) -> Attributes {
+    let listed = stored.filter_map(|(name, texts)| {
+        let row = schema
             .by_name(name)
             .ok()
             .filter(|row| is_allowed_in_attributes_table(row) && !has_key(builtin_name(row)))?;

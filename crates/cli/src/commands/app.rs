@@ -21,7 +21,13 @@ use futures_util::TryStreamExt as _;
 use icon::IconArgs;
 use preview::PreviewArgs;
 use quorid_admin::{
-    apps::{groups::AppGroups, stored, stored::find, warnings},
+    apps::{
+        groups::AppGroups,
+        plan::{Intent, Mode},
+        stored,
+        stored::find,
+        warnings,
+    },
     model::names::Names,
 };
 use quorid_api::{AccountKinds, DeleteAccount, Read};
@@ -34,7 +40,6 @@ use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
     errors::CommandResult,
-    expectation::Expectation,
     options::ConnectionOptions,
     record::if_empty,
     run::{ClientArgs, client},
@@ -164,10 +169,10 @@ impl AppCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(command) => client(outer, *command, async |args, context| {
-                add::run(args, Expectation::New, context).await
+                add::run(args, Intent::CreateOrResume, context).await
             }),
             Self::Modify(command) => client(outer, *command, async |args, context| {
-                add::run(args, Expectation::Existing, context).await
+                add::run(args, Intent::Modify(Mode::Add), context).await
             }),
             Self::Apply(command) => client(outer, command, apply::run),
             Self::List(command) => client(outer, command, list),

@@ -30,7 +30,7 @@ async fn create_changes_nothing_that_exists_and_modify_creates_nothing() {
 
         succeed(format!("{noun} create {name} {options}"));
         let created = directory.lookup(&name)["etag"].take();
-        assert_eq!(refuse(format!("{noun} create {name} {change}")), Some(2));
+        assert_eq!(refuse(format!("{noun} create {name} {change}")), Some(1));
         assert_eq!(directory.lookup(&name)["etag"], created);
 
         succeed(format!("{noun} modify {name} {change}"));

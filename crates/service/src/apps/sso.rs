@@ -25,6 +25,7 @@ mod profile;
 mod proofs;
 mod pushed;
 mod refresh_text;
+mod retries;
 mod revocation;
 mod signer;
 mod site;

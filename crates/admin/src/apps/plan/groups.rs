@@ -217,6 +217,21 @@ impl GroupChanges {
             .chain(self.revoked.keys())
     }
 
+    /// Whether no group changes, and the app is not opened to everybody.
+    pub(super) fn is_empty(&self) -> bool {
+        !self.opens_to_all && self.ids().next().is_none()
+    }
+
+    /// Takes back the grants and the access that groups got for a new app.
+    pub(super) fn undo(&self, app_id: &str, names: &Names) -> Vec<UpdateGroup> {
+        let mut updates = grant_updates(&self.granted, AttributeEdit::remove, names);
+        for group in &self.opened {
+            let edit = AttributeEdit::remove(names.actual(OPENS_APP), [app_id.to_owned()]);
+            updates.push(update(group, edit));
+        }
+        updates
+    }
+
     /// Requests that give groups the scopes and roles that other groups lose. They precede the
     /// [`revocations`](Self::revocations); otherwise a member of both groups would lose a session
     /// that needs such a scope.

@@ -3,10 +3,10 @@
 use clap::Args;
 use quorid_admin::apps::{
     groups::AppGroups,
-    plan::{Mode, Plan},
+    plan::{Intent, Plan, Request, Saved, save},
     spec::AppSpec,
 };
-use quorid_api::{AccountName, Read};
+use quorid_api::Read;
 
 use super::flags::FlagArgs;
 use crate::shared::{
@@ -15,8 +15,7 @@ use crate::shared::{
         snippet::Issuer,
     },
     context::Context,
-    errors::{CommandFailure, CommandResult},
-    expectation::{self, Expectation},
+    errors::CommandResult,
     files::LocalFiles,
 };
 
@@ -31,11 +30,7 @@ pub(crate) struct AddAppArgs {
     dry_run: bool,
 }
 
-pub(super) async fn run(
-    args: AddAppArgs,
-    expected: Expectation,
-    context: &Context,
-) -> CommandResult {
+pub(super) async fn run(args: AddAppArgs, intent: Intent, context: &Context) -> CommandResult {
     let AddAppArgs {
         mut spec,
         flags,
@@ -47,41 +42,15 @@ pub(super) async fn run(
     spec.everybody.take_if(|flag| !*flag);
     let issuer = Issuer::read(context).await?;
     let client = &context.client;
-    let spec = spec.check(&LocalFiles)?;
-    // `modify` must not create an app, so fail if the account does not exist.
-    if expected == Expectation::Existing {
-        let name = AccountName::meant_by(&spec.name);
-        let found = client.get_account(&name, Read::Linearizable).await;
-        found.map_err(|error| {
-            let mut failure = CommandFailure::from(error);
-            if failure.concerns_one_object() {
-                failure.hints = vec!["quorid app list".to_owned()];
-            }
-            failure
-        })?;
-    }
-    let plan = Plan::single(spec, Mode::Add, client, &LocalFiles).await?;
-    // `create` must neither change an existing app nor take over a service account.
-    if expected == Expectation::New && plan.changes_existing_app() {
-        return Err(expectation::exists("app", &plan.spec.name));
-    }
-    if expected == Expectation::New && plan.adopts_service(client).await? {
-        let name = &plan.spec.name;
-        let mut failure = expectation::exists("service account", name);
-        failure.hints = vec![format!(
-            "another name; or quorid app modify {name}, to turn it into an app that keeps its tokens and groups"
-        )];
-        return Err(failure);
-    }
+    let request = Request::new(spec.check(&LocalFiles)?, intent, dry_run);
+    let Saved { plan, account } = save(request, client, &LocalFiles).await?;
     if dry_run {
-        plan.validate(client).await?;
         Plan::draft(&[&plan], client, &context.draft).await?;
         return show_preview(&plan, context);
     }
-    // `prepare` creates the account and changes its groups. Only `finish` makes a new app usable.
-    let prepared = plan.prepare(client).await?;
     context.out.warn_all(&plan.warnings);
+    // This comes first, so that nothing can fail between creating and printing the secret.
     let access = AppGroups::read(client, Read::Linearizable).await?;
-    let app = plan.finish(prepared, client).await?;
+    let app = plan.register(account, client).await?;
     AppSettings::new(&issuer, &plan, &access, app).show(context)
 }

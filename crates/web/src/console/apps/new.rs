@@ -1,14 +1,16 @@
 //! Forms that create an app, an API or an M2M application: the step after the [`catalog`].
 //!
 //! A *preset* is an entry of the catalog, which supplies the settings of a known application. A
-//! submitted form becomes an [`AppSpec`], and a [`Plan`] compares that with the directory and sends
-//! the requests.
+//! submitted form becomes an [`AppSpec`], which [`save`] compares with the directory and applies.
 
 use http::StatusCode;
-use quorid_admin::apps::{
-    groups::Grant,
-    plan::{Mode, Outcome, Plan},
-    spec::AppSpec,
+use quorid_admin::{
+    Pasted,
+    apps::{
+        groups::Grant,
+        plan::{Intent, Request, Saved, save},
+        spec::AppSpec,
+    },
 };
 use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLIENT_FLOW,
@@ -18,11 +20,7 @@ use quorid_directory::{
 use quorid_presets::{SamlPreset, SsoAppPreset};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError};
 
-use super::{
-    catalog, find, page, path,
-    plan::{self, Pasted},
-    presets, saml, secret_page, sso_setup_section,
-};
+use super::{catalog, find, page, path, plan, presets, saml, secret_page, sso_setup_section};
 use crate::{
     console::{
         Reply,
@@ -373,17 +371,6 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
     let mut pasted = Pasted::default();
     let spec = spec(visit, &visit.reader().await?, kind, &mut pasted)?.check(&pasted)?;
     let client = visit.client_as(confirmation::caller(visit)?);
-    let plan = Plan::single(spec, Mode::Add, &client, &pasted).await?;
-    // Reject an existing name. Otherwise a service account would become the app and keep its
-    // groups, or an existing app would be reported as created.
-    if plan.outcome() != Outcome::Created {
-        let text = format!(
-            "the name `{}` already belongs to an account; choose another one",
-            plan.spec.name
-        );
-        let text = problem::sentence(&text);
-        return Err(CreateError::Other(StatusCode::CONFLICT, text));
-    }
     // Resolve the groups before anything is created, so that an unknown name creates nothing.
     let mut groups_to_join = Vec::new();
     if kind == Kind::Machine {
@@ -392,15 +379,14 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
             groups_to_join.push(group_id(&reader, name)?);
         }
     }
+    let request = Request::new(spec, Intent::Create, plan::is_dry_run(visit));
+    let Saved { plan, account } = save(request, &client, &pasted).await?;
     if plan::is_dry_run(visit) {
-        plan.validate(&client).await?;
         let mut page = form_page(visit, kind, &FormFieldErrors::new()).await?;
         plan::show(visit, &plan, &mut page).await;
         return Ok(Reply::Page(page));
     }
-    // `prepare` creates the account and changes the groups; `finish` makes the app usable.
-    let prepared = plan.prepare(&client).await?;
-    let app = plan.finish(prepared, &client).await?;
+    let app = plan.register(account, &client).await?;
     let id = app
         .account
         .id

@@ -3,13 +3,8 @@
 //! A *spec* describes how an app should be. A *plan* compares a spec with the directory, and lists
 //! the changes and warnings.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-};
-
 use quorid_admin::{
-    Change, Files,
+    Change, Pasted,
     apps::{
         attribute::{ENABLING, KEYED_ATTRIBUTES},
         plan::{Mode, Plan},
@@ -28,30 +23,6 @@ use crate::{
         problem,
     },
 };
-
-/// Texts that were pasted into a form, in place of files. The name of each is its position.
-#[derive(Default)]
-pub(super) struct Pasted(Vec<String>);
-
-impl Pasted {
-    /// Adds a text, and returns its name for a spec.
-    pub(super) fn add(&mut self, text: &str) -> PathBuf {
-        self.0.push(text.to_owned());
-        (self.0.len() - 1).to_string().into()
-    }
-}
-
-impl Files for Pasted {
-    fn read(&self, path: &Path) -> io::Result<String> {
-        let position = path.to_str().and_then(|name| name.parse::<usize>().ok());
-        let text = position.and_then(|position| self.0.get(position));
-        text.cloned().ok_or(io::ErrorKind::NotFound.into())
-    }
-
-    fn describe(&self, what: &str, _: &Path) -> String {
-        what.to_owned()
-    }
-}
 
 /// Whether the visitor has asked for the plan of a form only.
 pub(crate) fn is_dry_run(visit: &Visit) -> bool {

@@ -1,0 +1,103 @@
+//! Converts stored apps to the message `App`.
+
+use std::collections::BTreeMap;
+
+use quorid_api::{
+    Account, Client, Read,
+    proto::{App, AppKind},
+};
+use quorid_directory::{
+    Schema,
+    app::{self, Kind},
+};
+
+use super::{
+    attribute::{APP_ADDRESS, CLIENT_KEY},
+    export::Exporter,
+    message,
+    plan::Saved,
+    spec::{AppSpec, Flags},
+    stored::{called_apis, client_id, to_service, values},
+};
+use crate::{
+    Result,
+    document::app_attributes,
+    model::{names::Names, schema},
+};
+
+/// What the conversion needs to know about the directory.
+pub(super) struct Converter<'a> {
+    client: &'a Client,
+    names: Names,
+    schema: Schema,
+    exporter: Exporter,
+}
+
+impl<'a> Converter<'a> {
+    pub(super) async fn new(client: &'a Client) -> Result<Self> {
+        Ok(Self {
+            client,
+            names: Names::read(client, Read::Linearizable).await?,
+            schema: schema::read(client, Read::Linearizable).await?,
+            exporter: Exporter::new(client).await?,
+        })
+    }
+
+    /// Converts an app as the server has returned it.
+    pub(super) async fn stored(&self, account: &Account) -> Result<App> {
+        let mut app = self.convert(account, |_| {}).await?;
+        // Groups store these options, so the account's etag does not cover them.
+        let scopes: BTreeMap<_, _> = app.scopes.iter().collect();
+        let roles: BTreeMap<_, _> = app.roles.iter().collect();
+        let groups = crc32fast::hash(format!("{:?}{scopes:?}{roles:?}", app.groups).as_bytes());
+        app.etag = format!("{}-{groups:08x}", account.etag);
+        Ok(app)
+    }
+
+    /// Converts the result of a dry run.
+    pub(super) async fn planned(&self, Saved { plan, account }: &Saved) -> Result<App> {
+        self.convert(account, |spec| {
+            if spec.groups.is_some() {
+                spec.groups = Some(plan.groups().to_vec());
+                spec.everybody = Some(plan.is_for_everybody());
+            }
+            spec.scopes = plan.spec.scopes.clone().or(spec.scopes.take());
+            spec.roles = plan.spec.roles.clone().or(spec.roles.take());
+        })
+        .await
+    }
+
+    async fn convert(&self, account: &Account, adjust: impl FnOnce(&mut AppSpec)) -> Result<App> {
+        let mut normalized = account.clone();
+        self.names.normalize(&mut normalized.attributes);
+        let apis = called_apis(&normalized, Read::Linearizable, &self.names, self.client).await?;
+        let service = to_service(&normalized);
+        let mut spec = self.exporter.spec(&normalized, &apis);
+        // Unlike an export, the message also has the options that are off.
+        spec.flags = Flags::read(&service);
+        if spec.groups.is_some() {
+            spec.everybody.get_or_insert(false);
+        }
+        spec.preset = None;
+        let mut with_fields = vec![CLIENT_KEY];
+        with_fields.extend(spec.url.is_some().then_some(APP_ADDRESS));
+        spec.attributes = app_attributes::read(account, &self.schema, &with_fields);
+        adjust(&mut spec);
+        let parsed = app::App::parse(&service);
+        let kind = match parsed.kind {
+            Kind::App => AppKind::App,
+            Kind::Api => AppKind::Api,
+            Kind::Machine => AppKind::M2m,
+        };
+        Ok(App {
+            keys: values(&normalized, CLIENT_KEY).to_vec(),
+            id: account.id.clone(),
+            kind: kind.into(),
+            client_id: client_id(&normalized).to_owned(),
+            needs_secret: parsed.needs_secret(),
+            create_time: account.create_time,
+            update_time: account.update_time,
+            ..message::from_spec(&spec)
+        })
+    }
+}
