@@ -77,7 +77,7 @@ impl Frontend {
             site.mail = Some(self.checked_email(email, request, stored.mail).await?);
         }
         if let Some(backups) = &request.backups {
-            let schedule = self.checked_backups(backups, request, stored.backups);
+            let schedule = self.checked_backups(caller, backups, request, stored.backups);
             site.backups = Some(schedule.await?);
         }
         let update = SsoUpdate {
@@ -135,6 +135,7 @@ impl Frontend {
     /// the backup keys: the public keys to which backups are encrypted.
     async fn checked_backups(
         &self,
+        caller: &Caller,
         requested: &BackupSettings,
         request: &ChangeSiteRequest,
         stored: BackupSchedule,
@@ -193,7 +194,8 @@ impl Frontend {
         let client =
             bucket::Client::new(&bucket, access, &self.http_client, Arc::clone(&self.clock));
         let client = client.map_err(|why| failed(why.to_string()))?;
-        if !request.skip_test {
+        // The test writes an object, which a dry run must not do.
+        if !request.skip_test && !caller.dry_run {
             let tested = with_test_timeout(Box::pin(client.test())).await;
             tested.map_err(|why| failed(why.to_string()))?;
         }

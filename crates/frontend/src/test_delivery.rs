@@ -21,6 +21,9 @@ impl Frontend {
             .deliveries()
             .test_target(caller, app, protocol)
             .await?;
+        if caller.dry_run {
+            return Ok(Ok(Findings::default()));
+        }
         Ok(quorid_outbound::provisioning::test(&self.service, &self.http_client, target).await)
     }
 }

@@ -44,6 +44,9 @@ impl Frontend {
             .cluster()
             .authorize_test_email(caller, to)
             .await?;
+        if caller.dry_run {
+            return Ok(self.email().map(drop).ok_or(TestEmailError::NotConfigured));
+        }
         let sent = self.deliver_test_email(to).await;
         match &sent {
             Ok(()) => info!(event = "test_mailed", to, "sent a test email to {to:?}"),

@@ -219,7 +219,13 @@ impl Cluster<'_> {
         stays_learner: bool,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let name = server.name.clone();
-        let add = self.service.node.add_server(server, stays_learner);
+        let node = &self.service.node;
+        let add = async {
+            if caller.dry_run {
+                return node.check_addition(&server, stays_learner).await;
+            }
+            node.add_server(server, stays_learner).await
+        };
         self.change_members(caller, "add_server", &name, add).await
     }
 
@@ -231,6 +237,9 @@ impl Cluster<'_> {
         name: &str,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let remove = async {
+            if caller.dry_run {
+                return Ok(self.service.node.check_removal(name).await?);
+            }
             let departure = self.service.node.begin_removal(name).await?;
             // Certificates are revoked by server name. An interrupted replacement may have left
             // another member with that name, a namesake, whose certificate must stay valid.
@@ -263,6 +272,9 @@ impl Cluster<'_> {
                 peer_address: replacement.peer_address.unwrap_or(old.peer_address),
                 client_address: replacement.client_address.unwrap_or(old.client_address),
             };
+            if caller.dry_run {
+                return Ok(self.service.node.check_replacement(&lost, &new).await?);
+            }
             let departure = self.service.node.begin_replacement(&lost, new).await?;
             let namesake_issued_at = departure.namesake_issued().await?;
             self.revoke_departing(caller, &lost, namesake_issued_at)
@@ -341,6 +353,9 @@ impl Cluster<'_> {
                 client_address: client_address.unwrap_or(old.client_address),
                 peer_address: peer_address.unwrap_or(old.peer_address),
             };
+            if caller.dry_run {
+                return self.service.node.check_move(&moved).await;
+            }
             self.service.node.move_server(moved).await
         };
         self.change_members(caller, "move_server", name, change)
@@ -354,7 +369,13 @@ impl Cluster<'_> {
         caller: &Caller,
         to: Option<&str>,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
-        let transfer = self.service.node.transfer_leadership(to);
+        let node = &self.service.node;
+        let transfer = async {
+            if caller.dry_run {
+                return node.next_leader(to).await.map(drop);
+            }
+            node.transfer_leadership(to).await
+        };
         let name = to.unwrap_or_default();
         self.change_members(caller, "transfer_leadership", name, transfer)
             .await
@@ -385,6 +406,16 @@ impl Cluster<'_> {
             .service
             .propose_as_admin(caller, what, request, operation)
             .await?;
+        if caller.dry_run {
+            let mut settings = settings_in(&self.service.node.read()?)?;
+            for entry in &mut settings.value {
+                let is_for_entry = |change: &&SettingChange| change.setting() == entry.setting;
+                if let Some(change) = changes.iter().rfind(is_for_entry) {
+                    entry.value = change.value().unwrap_or(entry.default);
+                }
+            }
+            return Ok(settings);
+        }
         for change in &changes {
             let setting = change.setting();
             let value = change.value();
@@ -431,6 +462,7 @@ impl Cluster<'_> {
             issued_until: issued_until.unwrap_or(now).min(latest_allowed),
         };
         let holder = revocation.holder.clone();
+        let until = revocation.issued_until;
         let is_time_derived = issued_until != Some(revocation.issued_until);
         let propose = |revocation| {
             let operation = Operation::Revoke(revocation);
@@ -457,6 +489,12 @@ impl Cluster<'_> {
             }
         }
         result?;
+        if caller.dry_run {
+            let mut revoked = revoked_in(&self.service.node.read()?)?;
+            let stored = revoked.value.entry(holder).or_default();
+            *stored = until.max(*stored);
+            return Ok(revoked);
+        }
         info!(event = "revoked", %holder, %by, "revoked the certificates of {holder}");
         // This server has already applied the new revocation, so it returns the revocations from
         // its own state without asking the Raft leader.
@@ -471,15 +509,17 @@ impl Cluster<'_> {
             .permissions()
             .authorize_admin(caller, "sending a test email")
             .await?;
-        service
-            .audit()
-            .record_admin_action(caller, &principal, "test_mail", to, Vec::new());
+        if !caller.dry_run {
+            service
+                .audit()
+                .record_admin_action(caller, &principal, "test_mail", to, Vec::new());
+        }
         Ok(())
     }
 
     /// Runs `change`, which changes the members or the leader of the Raft cluster, after checking
     /// that the client is an admin. `action` and `server` are only for the audit log; an empty
-    /// `server` means none.
+    /// `server` means none. In a dry run, `change` must only make its checks.
     async fn change_members(
         self,
         caller: &Caller,
@@ -492,11 +532,15 @@ impl Cluster<'_> {
             .permissions()
             .authorize_cluster_change(caller)
             .await?;
-        let audit = self.service.audit();
-        let line = audit.cluster_line(caller, &principal, action, server);
         // The future of a membership change is boxed, because it is large and would be copied.
         let change = Box::pin(async { change.await.map_err(Into::into) });
-        audit.execute(line, change, |(), _| {}).await?;
+        if caller.dry_run {
+            change.await?;
+        } else {
+            let audit = self.service.audit();
+            let line = audit.cluster_line(caller, &principal, action, server);
+            audit.execute(line, change, |(), _| {}).await?;
+        }
         Ok(self.observed())
     }
 

@@ -102,9 +102,10 @@ impl<'a> ClusterCertificates<'a> {
             self.add_seen_admins(&mut new);
             let operation = Operation::ConfigureCertificates(Box::new(new));
             let proposed = self.service.submit(caller, principal.clone(), operation);
+            let accepted = proposed.await?;
             // The change has taken effect only if the stored version is the revision of its
             // command. Otherwise another change has intervened, so try again.
-            if proposed.await?.revision == self.stored()?.version {
+            if caller.dry_run || accepted.revision == self.stored()?.version {
                 return Ok(());
             }
         }

@@ -161,18 +161,47 @@ impl RaftNode {
         stays_learner: bool,
     ) -> Result<(), MembershipError> {
         let _guard = self.begin_change().await?;
-        let state = self.state();
-        let known = state.member_named(&new.name);
-        let has_nothing_to_do = known.is_some_and(|member| member.voter || stays_learner);
-        if has_nothing_to_do {
-            return Err(MembershipError::Exists(new.name));
-        }
+        self.check_not_added(&new, stays_learner)?;
         // If an earlier attempt to add the server has already made it a learner, this attempt
         // continues from there.
         let id = self.add_learner(&new).await?;
         if !stays_learner {
             self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id])))
                 .await?;
+        }
+        Ok(())
+    }
+
+    /// Makes the checks of [`add_server`](Self::add_server), and changes nothing.
+    pub async fn check_addition(
+        &self,
+        new: &NamedServer,
+        stays_learner: bool,
+    ) -> Result<(), MembershipError> {
+        drop(self.begin_change().await?);
+        self.check_not_added(new, stays_learner)?;
+        self.examine_new(new).await.map(drop)
+    }
+
+    fn check_not_added(
+        &self,
+        new: &NamedServer,
+        stays_learner: bool,
+    ) -> Result<(), MembershipError> {
+        let state = self.state();
+        let known = state.member_named(&new.name);
+        if known.is_some_and(|member| member.voter || stays_learner) {
+            return Err(MembershipError::Exists(new.name.clone()));
+        }
+        Ok(())
+    }
+
+    /// Makes the checks of [`begin_removal`](Self::begin_removal), and changes nothing.
+    pub async fn check_removal(&self, name: &str) -> Result<(), MembershipError> {
+        drop(self.begin_change().await?);
+        let member = self.member(name)?;
+        if member.voter {
+            self.check_removable(&member).await?;
         }
         Ok(())
     }
@@ -258,35 +287,11 @@ impl RaftNode {
     ) -> Result<Departure<'_>, MembershipError> {
         let guard = self.begin_change().await?;
         let old = self.member(name)?;
-        let state = self.state();
-        let keeps_name = new.name == old.server.name;
-        // A replacement that keeps the name is recognized by it. Any other must match in name and
-        // addresses. Server ids grow, so it has a higher one than `old`.
-        let is_replacement = |member: &ClusterMember| {
-            let is_new = if keeps_name {
-                member.server.name == new.name
-            } else {
-                member.server == new
-            };
-            is_new && member.voter && member.id > old.id
-        };
-        if !old.voter && state.servers.iter().any(is_replacement) {
-            // An earlier attempt has already replaced the lost voter.
+        if self.is_replaced(&old, &new)? {
             return self.departure(old, guard).await;
         }
-        // The new name may be in use only by the new server itself, which an earlier attempt may
-        // have made a learner.
-        let conflicts = |member: &ClusterMember| member.voter || member.server != new;
-        if !keeps_name && state.member_named(&new.name).is_some_and(conflicts) {
-            return Err(MembershipError::Exists(new.name));
-        }
         let id = self.add_learner(&new).await?;
-        if id == old.id {
-            return Err(not_ready(
-                &new.name,
-                "it is a member and still has its data, so there is nothing to replace",
-            ));
-        }
+        check_is_other(&old, id, &new)?;
         if old.voter {
             let current = self.state();
             let voters = current.servers.iter().filter(|member| member.voter);
@@ -298,10 +303,73 @@ impl RaftNode {
         self.departure(old, guard).await
     }
 
+    /// Makes the checks of [`begin_replacement`](Self::begin_replacement), and changes nothing.
+    pub async fn check_replacement(
+        &self,
+        name: &str,
+        new: &NamedServer,
+    ) -> Result<(), MembershipError> {
+        drop(self.begin_change().await?);
+        let old = self.member(name)?;
+        if self.is_replaced(&old, new)? {
+            return Ok(());
+        }
+        let (id, _) = self.examine_new(new).await?;
+        check_is_other(&old, id, new)
+    }
+
+    /// Whether an earlier attempt has already replaced the lost voter. Fails if another member has
+    /// the new name.
+    fn is_replaced(&self, old: &ClusterMember, new: &NamedServer) -> Result<bool, MembershipError> {
+        let state = self.state();
+        let keeps_name = new.name == old.server.name;
+        // A replacement that keeps the name is recognized by it. Any other must match in name and
+        // addresses. Server ids grow, so it has a higher one than `old`.
+        let is_replacement = |member: &ClusterMember| {
+            let is_new = if keeps_name {
+                member.server.name == new.name
+            } else {
+                member.server == *new
+            };
+            is_new && member.voter && member.id > old.id
+        };
+        if !old.voter && state.servers.iter().any(is_replacement) {
+            return Ok(true);
+        }
+        // The new name may be in use only by the new server itself, which an earlier attempt may
+        // have made a learner.
+        let conflicts = |member: &ClusterMember| member.voter || member.server != *new;
+        if !keeps_name && state.member_named(&new.name).is_some_and(conflicts) {
+            return Err(MembershipError::Exists(new.name.clone()));
+        }
+        Ok(false)
+    }
+
     /// Changes the addresses of a cluster member in the log. The member must already answer at the
     /// new address.
     pub async fn move_server(&self, moved: NamedServer) -> Result<(), MembershipError> {
         let _guard = self.begin_change().await?;
+        let member = self.member_to_move(&moved).await?;
+        if member.server == moved {
+            return Ok(());
+        }
+        let level = self.raft_member(member.id).map(|member| member.level);
+        let moved = RaftMember {
+            server: moved,
+            level: level.unwrap_or_default(),
+        };
+        let nodes = BTreeMap::from([(member.id, moved)]);
+        self.change(ChangeMembers::SetNodes(nodes)).await
+    }
+
+    /// Makes the checks of [`move_server`](Self::move_server), and changes nothing.
+    pub async fn check_move(&self, moved: &NamedServer) -> Result<(), MembershipError> {
+        drop(self.begin_change().await?);
+        self.member_to_move(moved).await.map(drop)
+    }
+
+    /// Finds a member by its name, and checks that it can have these addresses.
+    async fn member_to_move(&self, moved: &NamedServer) -> Result<ClusterMember, MembershipError> {
         let member = self.member(&moved.name)?;
         let state = self.state();
         let conflicts = |other: &&ClusterMember| {
@@ -315,14 +383,14 @@ impl RaftNode {
                 format!("{} already uses one of these addresses", other.server.name),
             ));
         }
-        if member.server == moved {
-            return Ok(());
+        if member.server == *moved {
+            return Ok(member);
         }
         if member.id == state.own_id {
             let own = &self.config().own;
-            check_addresses(&moved, &own.client_address, &own.peer_address)?;
+            check_addresses(moved, &own.client_address, &own.peer_address)?;
         } else {
-            let hello = self.greet_and_check_addresses(&moved).await?;
+            let hello = self.greet_and_check_addresses(moved).await?;
             if hello.server_id != member.id || hello.cluster_id != state.cluster_id {
                 return Err(not_ready(
                     &moved.name,
@@ -334,17 +402,29 @@ impl RaftNode {
                 ));
             }
         }
-        let level = self.raft_member(member.id).map(|member| member.level);
-        let moved = RaftMember {
-            server: moved,
-            level: level.unwrap_or_default(),
-        };
-        let nodes = BTreeMap::from([(member.id, moved)]);
-        self.change(ChangeMembers::SetNodes(nodes)).await
+        Ok(member)
     }
 
     /// Hands leadership to the member with this name, or without a name to the most current voter.
     pub async fn transfer_leadership(&self, to: Option<&str>) -> Result<(), MembershipError> {
+        let target = self.next_leader(to).await?;
+        // If the leader handed leadership to itself, the cluster would have no leader for a while.
+        if target.id == self.state().own_id {
+            return Ok(());
+        }
+        let name = &target.server.name;
+        let failure = |why: &str| MembershipError::NotTransferred(format!("{name} {why}"));
+        match self.hand_over(&target).await {
+            // Any new leader will do if the admin named none.
+            Some(leader) if leader == target.id || to.is_none() => Ok(()),
+            Some(_) => Err(failure("lost the election to another server; try again")),
+            None => Err(failure("did not become the leader in time; see its log")),
+        }
+    }
+
+    /// Chooses the member for [`transfer_leadership`](Self::transfer_leadership), and checks that
+    /// it can take over.
+    pub async fn next_leader(&self, to: Option<&str>) -> Result<ClusterMember, MembershipError> {
         let target = match to {
             Some(name) => self.member(name)?,
             None => self.successor().ok_or_else(|| {
@@ -359,9 +439,8 @@ impl RaftNode {
             ));
         }
         self.read_barrier().await?;
-        // If the leader handed leadership to itself, the cluster would have no leader for a while.
         if target.id == self.state().own_id {
-            return Ok(());
+            return Ok(target);
         }
         // A handover stops writes until an election, even if nobody takes over.
         let hello = self
@@ -372,12 +451,7 @@ impl RaftNode {
         if hello.asker_id == 0 {
             return Err(failure("is still starting; try again"));
         }
-        match self.hand_over(&target).await {
-            // Any new leader will do if the admin named none.
-            Some(leader) if leader == target.id || to.is_none() => Ok(()),
-            Some(_) => Err(failure("lost the election to another server; try again")),
-            None => Err(failure("did not become the leader in time; see its log")),
-        }
+        Ok(target)
     }
 
     /// Greets another member, and checks that it is the server that answers at its address.
@@ -435,9 +509,9 @@ impl RaftNode {
         Ok(hello)
     }
 
-    /// Gives a new server its cluster id and server id, makes it a learner, and waits until it has
-    /// caught up with the log. Returns its server id.
-    async fn add_learner(&self, new: &NamedServer) -> Result<u64, MembershipError> {
+    /// Checks that a new server can join. Returns the server id that it would get, and the feature
+    /// level that it supports.
+    async fn examine_new(&self, new: &NamedServer) -> Result<(u64, FeatureLevel), MembershipError> {
         let not_ready = |why: String| not_ready(&new.name, why);
         let hello = self.greet_and_check_addresses(new).await?;
         // A server that was started with `--join` has no initial servers.
@@ -454,12 +528,18 @@ impl RaftNode {
                  install the version that the other servers run"
             )));
         }
-        let id = self.choose_id(&new.name, &hello)?;
+        Ok((self.choose_id(&new.name, &hello)?, supports))
+    }
+
+    /// Gives a new server its cluster id and server id, makes it a learner, and waits until it has
+    /// caught up with the log. Returns its server id.
+    async fn add_learner(&self, new: &NamedServer) -> Result<u64, MembershipError> {
+        let (id, supports) = self.examine_new(new).await?;
         let cluster_id = self.state().cluster_id.clone();
         // The new server stores its ids on disk before the log names it as a member.
         bootstrap::enlist(self.dialer(), new, &cluster_id, id)
             .await
-            .map_err(|status| not_ready(status_text(&status)))?;
+            .map_err(|status| not_ready(&new.name, status_text(&status)))?;
         let member = self.raft_member(id).unwrap_or_else(|| RaftMember {
             server: new.clone(),
             level: supports,
@@ -590,6 +670,15 @@ fn not_ready(name: &str, why: impl Into<String>) -> MembershipError {
     let name = name.to_owned();
     let why = why.into();
     MembershipError::NotReady { name, why }
+}
+
+/// Returns an error if the replacement, which has the server id `id`, is the lost server itself.
+fn check_is_other(old: &ClusterMember, id: u64, new: &NamedServer) -> Result<(), MembershipError> {
+    if id == old.id {
+        let why = "it is a member and still has its data, so there is nothing to replace";
+        return Err(not_ready(&new.name, why));
+    }
+    Ok(())
 }
 
 /// Returns an error if the addresses that the admin gave are not those in the server's own

@@ -65,6 +65,11 @@ impl Cluster<'_> {
             .permissions()
             .authorize_cluster_change(caller)
             .await?;
+        if caller.dry_run {
+            let to = service.node.common_level(to).await?;
+            let accepted = service.submit(caller, principal, Operation::RaiseLevel { to });
+            return Ok(accepted.await?.answer(to));
+        }
         let raise_command = |level| {
             let operation = Operation::RaiseLevel { to: level };
             service.command(&caller.address, principal.clone(), None, operation)

@@ -163,6 +163,14 @@ impl Providers<'_> {
                 .create(caller, CreateRequest::new(ObjectKind::Service, edits)),
         };
         let saved = saved.await?;
+        if caller.dry_run {
+            let view = service.node.read()?;
+            let mut status = self.status(Provider::read(&view, saved.value.object)?)?;
+            if status.state == State::NoSecret && !secret.is_empty() {
+                status.state = State::Active;
+            }
+            return Ok(AtRevision::read_from(&view, status)?);
+        }
         if !secret.is_empty() {
             // The secret is stored in a token of the service account. It needs only a new id.
             let (token_id, _) = service.tokens().generate();

@@ -32,7 +32,7 @@ use super::{Deliveries, Error, State, TargetView, invalid};
 use crate::{AtRevision, Caller, ServiceError, model::objects::or_rejected};
 
 /// Longest time for which one request waits.
-const WAIT_MAX: Duration = Duration::from_secs(2);
+const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Minimum time between two reads of the status, because each read makes a busy server commit its
 /// batch.
 const POLL_PAUSE: Duration = Duration::from_millis(1);
@@ -168,7 +168,7 @@ impl Deliveries<'_> {
 
     /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait`
     /// while an answer is pending. With `asks_anew`, earlier answers are ignored, and the SCIM
-    /// targets are queried again.
+    /// targets are queried again. A dry run queries no target.
     pub async fn deprovisioning_status(
         self,
         caller: &Caller,
@@ -179,7 +179,7 @@ impl Deliveries<'_> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.authorize_status(caller).await?;
         let deadline = Instant::now() + wait.min(WAIT_MAX);
-        if asks_anew {
+        if asks_anew && !caller.dry_run {
             let (account, status, _) = self.read_deprovisioning_status(account)?;
             let apps = status.value.scim_apps(|_| true);
             self.query_targets(account.id, apps).await?;
@@ -189,12 +189,17 @@ impl Deliveries<'_> {
         let (mut status, checklist) = loop {
             let (account, status, checklist) = self.read_deprovisioning_status(account)?;
             let is_unasked = |answer: &Answer| matches!(answer, Answer::Unasked { .. });
-            let apps = status.value.scim_apps(is_unasked);
-            // Ignore a failure: without a leader, the line just stays pending.
-            let _ = self.query_targets(account.id, apps).await;
+            if !caller.dry_run {
+                let apps = status.value.scim_apps(is_unasked);
+                // Ignore a failure: without a leader, the line just stays pending.
+                let _ = self.query_targets(account.id, apps).await;
+            }
+            let may_answer = |line: &Confirmation| {
+                line.is_pending() && !(caller.dry_run && is_unasked(&line.answer))
+            };
             let remaining = deadline.saturating_duration_since(Instant::now());
             let lines = &status.value.confirmations;
-            if remaining.is_zero() || !lines.iter().any(Confirmation::is_pending) {
+            if remaining.is_zero() || !lines.iter().any(may_answer) {
                 break (status, checklist);
             }
             sleep(POLL_PAUSE).await;
