@@ -28,6 +28,7 @@ pub mod import;
 mod local;
 pub mod methods;
 pub mod model;
+mod patch;
 pub mod providers;
 pub mod provisioning;
 pub mod site;

@@ -4,7 +4,9 @@
 //! `Receiver`.
 
 mod calls;
+mod offboarding_calls;
 mod options;
+mod target_calls;
 
 use quorid_api::{
     AccountName, AttributeEdit, Client, Error as ApiError, Read, Reason, Receiver,
@@ -56,24 +58,26 @@ impl TargetSpec {
         let address = self.checked_address("address")?;
         check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
         let header = normalize_header(header).map_err(|why| Error::invalid(why.to_string()))?;
-        let options = self.scim.attributes()?;
+        self.scim.attributes()?;
         if client.sso().await?.issuer.is_empty() {
             let why = "SCIM target and webhook secrets are encrypted with the single sign-on keys, but single \
                 sign-on is not set up";
             return Err(Error::invalid(why).hint("quorid sso init --help"));
         }
-        self.prepare_app(client).await?;
+        let is_new_app = self.prepare_app(client).await?;
+        // In a dry run, a new app was not created, so it cannot be changed.
+        if is_new_app && client.is_dry_run() {
+            return Ok(self.preview(address));
+        }
         let app = self.app_account();
         let names = Names::read(client, Read::Stale).await?;
-        let address_attribute = names.by_number(protocol.url_attribute());
-        let mut edits = vec![AttributeEdit::replace(address_attribute, [address])];
-        if protocol == Protocol::Scim {
-            for (number, values) in options {
-                edits.push(replace_or_clear(names.by_number(number), values));
-            }
+        let edits = self.edits(&names)?;
+        client
+            .update_account(account_update(app.clone(), edits))
+            .await?;
+        if client.is_dry_run() {
+            return Ok(self.preview(address));
         }
-        let change = account_update(app.clone(), edits);
-        client.update_account(change).await?;
         let send = |control| client.control_receiver(&app, protocol.as_str(), control);
         if self.paused {
             send(Control::Pause(())).await?;
@@ -84,14 +88,39 @@ impl TargetSpec {
         Ok(send(Control::Secret(secret.to_owned())).await?)
     }
 
+    /// The edits that store the URL and the options in the app.
+    fn edits(&self, names: &Names) -> Result<Vec<AttributeEdit>> {
+        let attribute = names.by_number(self.protocol.url_attribute());
+        let mut edits = vec![AttributeEdit::replace(
+            attribute,
+            [self.checked_address("url")?],
+        )];
+        if self.protocol == Protocol::Scim {
+            for (number, values) in self.scim.attributes()? {
+                edits.push(replace_or_clear(names.by_number(number), values));
+            }
+        }
+        Ok(edits)
+    }
+
+    /// The result of a dry run.
+    fn preview(&self, address: String) -> Receiver {
+        Receiver {
+            app: self.app.clone(),
+            protocol: self.protocol.to_string(),
+            address,
+            ..Receiver::default()
+        }
+    }
+
     /// Parses `app` as an id if it is a UUID, and otherwise as a name.
     fn app_account(&self) -> AccountName {
         AccountName::meant_by(&self.app)
     }
 
     /// Rejects an app that already has a target for this protocol. For a webhook, creates the app
-    /// if it is missing.
-    async fn prepare_app(&self, client: &Client) -> Result {
+    /// if it is missing, and then returns true.
+    async fn prepare_app(&self, client: &Client) -> Result<bool> {
         let Self { app, protocol, .. } = self;
         // A target without a secret does not count: an earlier `add` ended before its last step,
         // and this one completes it.
@@ -104,14 +133,14 @@ impl TargetSpec {
             ))
             .hint(format!("quorid provisioning secret {app}"))
             .hint(format!("quorid modify {app} --set {protocol}_address=URL"))),
-            Ok(_) => Ok(()),
+            Ok(_) => Ok(false),
             // Create a missing app only for a webhook. A new app has no access restrictions, so
             // with SCIM a typo in its name would provision every user.
             Err(ApiError::Rejected(why))
                 if why.reason == Reason::AccountNotFound && *protocol == Protocol::Webhook =>
             {
                 client.create_account(new_service(app, Vec::new())).await?;
-                Ok(())
+                Ok(true)
             }
             Err(error) => Err(error.into()),
         }

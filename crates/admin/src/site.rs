@@ -1,8 +1,13 @@
 //! Settings of the whole site: domain, email, backups and certificates.
 
+mod backup_calls;
 pub mod backup_stream;
 pub mod backups;
 mod calls;
 pub mod domain;
+mod domain_calls;
 mod email_calls;
+pub mod saml_keys;
 pub mod settings;
+mod settings_calls;
+mod sso_calls;

@@ -254,6 +254,17 @@ impl CallError {
             details,
         ))
     }
+
+    /// The error for a request that would overwrite an object.
+    pub(crate) fn already_exists(reason: Reason, message: String) -> Self {
+        Self(info(Code::AlreadyExists, reason).status(message))
+    }
+
+    /// The error for an invalid value of a setting.
+    pub(crate) fn invalid_setting(setting: &str, why: impl ToString) -> Self {
+        let info = info(Code::InvalidArgument, Reason::InvalidSetting);
+        Self(info.with("setting", setting).status(why.to_string()))
+    }
 }
 
 impl From<CallError> for Status {

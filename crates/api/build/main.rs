@@ -34,13 +34,18 @@ const PRINTED: &[&str] = &[
 ];
 
 /// Fields of the `PRINTED` messages that need `serde` options, as (field, options).
-const EXCEPTIONS: [(&str, &str); 8] = [
+const EXCEPTIONS: &[(&str, &str)] = &[
     ("AccessHolder.account_kind", "skip"),
     ("AttributeDefinition.kinds", r#"rename = "of""#),
     ("Confirmation.pending", "skip"),
     ("LackingFeature.fallback", "skip"),
+    ("Provider.allow_guests", "skip"),
+    ("Provider.allow_local_logins", "skip"),
+    ("Provider.confirm_names", "skip"),
+    ("Provider.quirks", "skip"),
     ("Provider.secret_fingerprint", "skip"),
     ("Provider.settings", "flatten"),
+    ("Receiver.options", "skip"),
     ("Receiver.secret_fingerprint", "skip"),
     (
         "Receiver.header_fingerprint",
@@ -110,6 +115,17 @@ fn main() -> Result<(), Box<dyn Error>> {
             ".quorid.v1.Invitation",
             ".quorid.v1.SaveProviderRequest",
             ".quorid.v1.SetSourceRequest",
+            ".quorid.v1.CreateProviderRequest",
+            ".quorid.v1.CreateSourceRequest",
+            ".quorid.v1.CreateTargetRequest",
+            ".quorid.v1.SetTargetSecretRequest",
+            ".quorid.v1.TargetWithSecret",
+            ".quorid.v1.UpdateAcmeRequest",
+            ".quorid.v1.UpdateBackupsRequest",
+            ".quorid.v1.UpdateEmailRequest",
+            ".quorid.v1.UpdateProviderRequest",
+            ".quorid.v1.UpdateSourceRequest",
+            ".quorid.v1.UpdateTargetRequest",
             ".quorid.v1.CreateTokenRequest",
             ".quorid.v1.CreateTokenResponse",
             ".quorid.v1.CreatePasswordLinkRequest",

@@ -192,6 +192,16 @@ reasons! {
     ServerNotFound = "SERVER_NOT_FOUND",
     /// A member of the cluster already has the requested server name.
     ServerExists = "SERVER_EXISTS",
+    /// No source of users has the requested name.
+    SourceNotFound = "SOURCE_NOT_FOUND",
+    /// A source of users already has the requested name.
+    SourceExists = "SOURCE_EXISTS",
+    /// The app has no provisioning target for the requested protocol.
+    TargetNotFound = "TARGET_NOT_FOUND",
+    /// The app already has a provisioning target for the requested protocol.
+    TargetExists = "TARGET_EXISTS",
+    /// No SAML key has the requested ID.
+    KeyNotFound = "KEY_NOT_FOUND",
     /// The server cannot be added or removed at present. The error message explains why.
     ServerNotReady = "SERVER_NOT_READY",
     /// A backup was requested with the cluster secret, and no server that responds has it.

@@ -237,7 +237,12 @@ impl Frontend {
     fn source_message(&self, source: SyncSource) -> proto::Source {
         let ldap = source.settings.ldap.as_ref();
         let secret = ldap.and_then(|ldap| self.service.sso().site_secret(&ldap.secret));
+        let minutes = source.settings.every_minutes;
         proto::Source {
+            every: (minutes != 0).then_some(prost_types::Duration {
+                seconds: i64::from(minutes) * 60,
+                nanos: 0,
+            }),
             interval_minutes: source.settings.interval_minutes(),
             last_success_time: source.last_success.map(timestamp),
             overdue: source.is_overdue(self.clock.now()),

@@ -7,9 +7,9 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::proto::{
     self, AddServerRequest, BackupPart, BackupRequest, ChangeSettingsRequest, ClusterView,
     GetClusterRequest, GetServerRequest, GetSettingsRequest, ListRevocationsRequest,
-    MoveServerRequest, RaiseLevelRequest, RaiseLevelResponse, RemoveServerRequest,
-    ReplaceServerRequest, Revocations, RevokeCertificatesRequest, ServerStatus, Settings,
-    TransferLeadershipRequest, revocation,
+    ListServersRequest, ListServersResponse, MoveServerRequest, RaiseLevelRequest,
+    RaiseLevelResponse, RemoveServerRequest, ReplaceServerRequest, Revocations,
+    RevokeCertificatesRequest, ServerStatus, Settings, TransferLeadershipRequest, revocation,
 };
 use quorid_directory::{
     CommonName, DirectorySetting, FeatureLevel, HolderName, Revision, SettingChange,
@@ -80,6 +80,35 @@ impl Call<'_> {
         Ok(AtRevision {
             revision: Revision(value.applied_index),
             value,
+        })
+    }
+
+    pub(crate) async fn list_servers(
+        self,
+        _: ListServersRequest,
+    ) -> CallResult<ListServersResponse> {
+        self.service
+            .certificates()
+            .authorize_checks(self.caller)
+            .await?;
+        let report = self.frontend.all_servers().await?;
+        let cluster = view(&report.cluster);
+        let servers = cluster.servers.into_iter().zip(&report.members);
+        let servers = servers.map(|(server, member)| {
+            let report = member.status_report.as_ref();
+            proto::ServerReport {
+                server: Some(server),
+                status: report.ok().map(|report| report.status.clone()),
+                error: report.err().cloned().unwrap_or_default(),
+            }
+        });
+        let leader = report.cluster.leader_member();
+        self.at_current_revision(ListServersResponse {
+            cluster_id: cluster.cluster_id,
+            leader: leader
+                .map(|leader| leader.server.name.clone())
+                .unwrap_or_default(),
+            servers: servers.collect(),
         })
     }
 
@@ -200,7 +229,14 @@ impl Call<'_> {
     ) -> CallResult<RaiseLevelResponse> {
         let to = (request.level != 0).then_some(FeatureLevel(request.level));
         let raised = self.service.cluster().raise_level(self.caller, to).await?;
-        Ok(raised.map(|level| RaiseLevelResponse { level: level.0 }))
+        let mut effects = Vec::new();
+        if self.caller.dry_run && raised.value == FeatureLevel::SUPPORTED {
+            effects = self.service.upgrade_effects()?.unwrap_or_default();
+        }
+        Ok(raised.map(|level| RaiseLevelResponse {
+            level: level.0,
+            effects,
+        }))
     }
 }
 

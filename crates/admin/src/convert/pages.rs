@@ -167,6 +167,15 @@ pub(crate) const LOGINS: PageTokenFormat<Time> = PageTokenFormat {
     decode: |before| Some(Time(u64::from_be_bytes(before.try_into().ok()?))),
 };
 
+pub(crate) const OFFBOARDINGS: PageTokenFormat<(Time, ObjectId)> = PageTokenFormat {
+    list: 20,
+    encode: |(time, user)| [&time.0.to_be_bytes()[..], user.as_bytes()].concat(),
+    decode: |cursor| {
+        let (time, user) = cursor.split_first_chunk()?;
+        Some((Time(u64::from_be_bytes(*time)), object_id(user)?))
+    },
+};
+
 impl<Cursor> PageTokenFormat<Cursor> {
     /// Creates the token for the page after the position `next`; an empty text if there is no such
     /// page.

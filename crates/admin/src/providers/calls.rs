@@ -1,13 +1,15 @@
 //! gRPC service `quorid.v1.Providers`: identity providers, and users' links to them.
 
 use quorid_api::{
-    proto,
+    AccountName, DeleteAccount, Reason, proto,
     proto::{
-        ListProviderLinksRequest, ListProviderLinksResponse, ListProvidersRequest,
-        ListProvidersResponse, RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest,
-        TestProviderResponse,
+        CreateProviderRequest, DeleteProviderRequest, GetProviderRequest, ListProviderLinksRequest,
+        ListProviderLinksResponse, ListProvidersRequest, ListProvidersResponse,
+        RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest, TestProviderResponse,
+        UpdateProviderRequest,
     },
 };
+use quorid_directory::{ObjectId, providers::Permission};
 use quorid_frontend::provider_settings;
 use quorid_service::{
     AtRevision, ReadConsistency,
@@ -16,9 +18,10 @@ use quorid_service::{
 use zeroize::Zeroizing;
 
 use crate::{
+    ErrorKind,
     call::{Call, CallResult},
-    convert,
-    status::RequestError,
+    convert, patch,
+    status::{CallError, RequestError},
 };
 
 impl Call<'_> {
@@ -38,34 +41,122 @@ impl Call<'_> {
         request: SaveProviderRequest,
     ) -> CallResult<proto::Provider> {
         let secret = Zeroizing::new(request.client_secret);
-        let given = request.settings.unwrap_or_default();
-        let preset =
-            Preset::parse(&given.preset).or(given.preset.is_empty().then_some(Preset::Oidc));
-        let settings = Settings {
-            name: given.name,
-            label: given.label,
-            preset: preset.ok_or_else(|| {
-                RequestError::Message(
-                    "`preset` must be google, entra, gitlab, github, adfs, okta, keycloak or oidc"
-                        .to_owned(),
-                )
-            })?,
-            issuer: given.issuer,
-            client_id: given.client_id,
-            scopes: given.scopes,
-            admits: given.admits,
-            creates: given.creates,
-            links_by: given.links_by,
-            trusted_amr: given.trusted_amr,
-            keys: given.keys,
-            quirks: Vec::new(),
-        };
+        let settings = settings(request.settings.unwrap_or_default())?;
         Ok(self
             .service
             .providers()
             .save(self.caller, settings, None, &secret)
             .await?
             .map(provider))
+    }
+
+    pub(crate) async fn get_provider(
+        self,
+        request: GetProviderRequest,
+    ) -> CallResult<proto::Provider> {
+        self.provider(&request.name).await
+    }
+
+    pub(crate) async fn create_provider(
+        self,
+        request: CreateProviderRequest,
+    ) -> CallResult<proto::Provider> {
+        let secret = Zeroizing::new(request.client_secret);
+        let mut provider = request.provider.unwrap_or_default();
+        let settings = provider.settings.get_or_insert_default();
+        settings.name.make_ascii_lowercase();
+        let name = &settings.name;
+        let existing = self
+            .service
+            .providers()
+            .list(self.caller, Some(name))
+            .await?;
+        if !existing.value.is_empty() {
+            let why = format!("the identity provider `{name}` already exists");
+            return Err(CallError::already_exists(Reason::LoginNameTaken, why));
+        }
+        if settings.preset.is_empty() {
+            let preset = Preset::for_issuer(&settings.issuer).or(Preset::for_name(name));
+            settings.preset = preset.unwrap_or_default().as_str().to_owned();
+        }
+        self.store_provider(provider, &secret).await
+    }
+
+    pub(crate) async fn update_provider(
+        self,
+        request: UpdateProviderRequest,
+    ) -> CallResult<proto::Provider> {
+        let given = request
+            .provider
+            .as_ref()
+            .and_then(|provider| provider.settings.as_ref());
+        let stored = self
+            .provider(given.map_or("", |given| &given.name))
+            .await?
+            .value;
+        let name = stored.settings.clone().unwrap_or_default().name;
+        let stored = UpdateProviderRequest {
+            provider: Some(stored),
+            ..UpdateProviderRequest::default()
+        };
+        let mask = request.update_mask.as_ref();
+        let merged = patch::merge("UpdateProviderRequest", &stored, &request, mask)?;
+        let mut provider = merged.provider.unwrap_or_default();
+        // The request may have the ID in place of the name.
+        provider.settings.get_or_insert_default().name = name;
+        self.store_provider(provider, &Zeroizing::new(request.client_secret))
+            .await
+    }
+
+    pub(crate) async fn delete_provider(self, request: DeleteProviderRequest) -> CallResult<()> {
+        let provider = self.provider(&request.name).await?.value;
+        let deletion = DeleteAccount::of(AccountName::meant_by(&provider.id));
+        self.client().delete_account(deletion).await?;
+        self.at_current_revision(())
+    }
+
+    /// Reads the provider with this ID or name, for an admin.
+    async fn provider(self, key: &str) -> CallResult<proto::Provider> {
+        let id = key.parse::<ObjectId>().ok();
+        let name = id.is_none().then_some(key);
+        let AtRevision { value, revision } =
+            self.service.providers().list(self.caller, name).await?;
+        let found = value
+            .into_iter()
+            .find(|status| id.is_none_or(|id| status.id == id));
+        let value = provider(found.ok_or_else(|| {
+            let why = format!("there is no identity provider `{}`", key.escape_debug());
+            crate::Error::new(ErrorKind::NoProvider, why)
+        })?);
+        Ok(AtRevision { value, revision })
+    }
+
+    /// Stores all settings of a provider, including its permissions and quirks.
+    async fn store_provider(
+        self,
+        new: proto::Provider,
+        secret: &str,
+    ) -> CallResult<proto::Provider> {
+        let mut settings = settings(new.settings.unwrap_or_default())?;
+        for quirk in &new.quirks {
+            settings.quirks.push(quirk.parse().map_err(|_| {
+                let why = format!("unknown quirk `{}`", quirk.escape_debug());
+                CallError::invalid_setting("quirks", why)
+            })?);
+        }
+        let permissions: Vec<_> = [
+            (Permission::LocalLogins, new.allow_local_logins),
+            (Permission::Guests, new.allow_guests),
+            (Permission::Names, new.confirm_names),
+        ]
+        .into_iter()
+        .filter_map(|(permission, is_set)| is_set.then_some(permission))
+        .collect();
+        let saved =
+            self.service
+                .providers()
+                .save(self.caller, settings, Some(&permissions), secret);
+        Ok(saved.await?.map(provider))
     }
 
     pub(crate) async fn test_provider(
@@ -109,21 +200,61 @@ impl Call<'_> {
     ) -> CallResult<ListProviderLinksResponse> {
         let account = convert::account_name(&request.account)?;
         let providers = self.service.providers();
-        let provider = request
-            .provider_id
-            .parse()
-            .map_err(|_| RequestError::Message("`provider_id` is not a UUID".to_owned()))?;
+        let key = &request.provider_id;
+        let provider = if let Ok(id) = key.parse() {
+            id
+        } else {
+            let links = providers.links(self.caller, &account, ReadConsistency::Linearizable);
+            let links = links.await?.value;
+            // A link to a deleted provider has an empty name.
+            let has_name =
+                |link: &&ShownLink| !key.is_empty() && link.provider_name.eq_ignore_ascii_case(key);
+            let why = "the provider is neither a UUID nor the name of a linked provider";
+            let link = links.iter().find(has_name);
+            link.ok_or_else(|| RequestError::Message(why.to_owned()))?
+                .provider
+        };
         providers.unlink(self.caller, &account, provider).await?;
         // This server has applied the removal by now, so even a stale read reflects it.
-        Ok(providers
+        let mut remaining = providers
             .links(self.caller, &account, ReadConsistency::Stale)
-            .await?
-            .map(links))
+            .await?;
+        // After a dry run, the link still exists.
+        remaining.value.retain(|link| link.provider != provider);
+        Ok(remaining.map(links))
     }
 }
 
+fn settings(given: proto::ProviderSettings) -> Result<Settings, RequestError> {
+    let preset = Preset::parse(&given.preset).or(given.preset.is_empty().then_some(Preset::Oidc));
+    Ok(Settings {
+        name: given.name,
+        label: given.label,
+        preset: preset.ok_or_else(|| {
+            RequestError::Message(
+                "`preset` must be google, entra, gitlab, github, adfs, okta, keycloak or oidc"
+                    .to_owned(),
+            )
+        })?,
+        issuer: given.issuer,
+        client_id: given.client_id,
+        scopes: given.scopes,
+        admits: given.admits,
+        creates: given.creates,
+        links_by: given.links_by,
+        trusted_amr: given.trusted_amr,
+        keys: given.keys,
+        quirks: Vec::new(),
+    })
+}
+
 fn provider(status: Status) -> proto::Provider {
+    let quirks = status.settings.quirks.iter();
     proto::Provider {
+        allow_local_logins: status.permissions.contains(&Permission::LocalLogins),
+        allow_guests: status.permissions.contains(&Permission::Guests),
+        confirm_names: status.permissions.contains(&Permission::Names),
+        quirks: quirks.map(|quirk| quirk.as_str().to_owned()).collect(),
         id: status.id.to_string(),
         settings: Some(provider_settings(status.settings)),
         state: status.state.as_str().to_owned(),

@@ -1,23 +1,20 @@
-//! gRPC service `quorid.v1.Deliveries`: provisioning targets, and deprovisioning statuses.
+//! gRPC service `quorid.v1.Deliveries`: the state of provisioning targets, and commands for them.
 //!
-//! The API uses older names: a *receiver* is a provisioning target, which is an app's SCIM server
-//! or webhook. A *receipt* is a deprovisioning status: which apps have confirmed that a user lost
-//! access. To *tick off* an app is to mark its deprovisioning as done manually.
-
-use std::time::Duration;
+//! The API calls a provisioning target, which is an app's SCIM server or webhook, a *receiver*.
 
 use quorid_api::proto::{
-    self, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, ListReceiversResponse,
+    self, ControlReceiverRequest, ListReceiversRequest, ListReceiversResponse,
     PreviewDeliveriesRequest, PreviewDeliveriesResponse, TestReceiverRequest, TestReceiverResponse,
-    TickOffRequest, control_receiver_request::Control as RequestedControl,
+    control_receiver_request::Control as RequestedControl,
 };
 use quorid_directory::{
-    Revision,
+    DirectoryObject, Revision, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES,
+    SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME,
     provisioning::{Control, Features, Protocol},
 };
 use quorid_service::{
     AtRevision,
-    provisioning::{Answer, Confirmation, DeprovisioningStatus, FailedItem, Intention, Status},
+    provisioning::{FailedItem, Intention, Status},
 };
 use zeroize::Zeroizing;
 
@@ -147,33 +144,9 @@ impl Call<'_> {
             next_page_token: preview.next,
         }))
     }
-
-    pub(crate) async fn get_receipt(
-        self,
-        request: GetReceiptRequest,
-    ) -> CallResult<proto::Receipt> {
-        let account = convert::account_name(&request.account)?;
-        let wait = Duration::from_millis(request.wait_ms.into());
-        let deliveries = self.service.deliveries();
-        Ok(deliveries
-            .deprovisioning_status(self.caller, &account, wait, request.ask)
-            .await?
-            .map(receipt))
-    }
-
-    pub(crate) async fn tick_off(self, request: TickOffRequest) -> CallResult<proto::Receipt> {
-        let account = convert::account_name(&request.account)?;
-        let app = convert::account_name(&request.app)?;
-        let id = convert::request_id(&request.request_id)?;
-        let deliveries = self.service.deliveries();
-        Ok(deliveries
-            .mark_done(self.caller, (&account, &app), !request.undo, id)
-            .await?
-            .map(receipt))
-    }
 }
 
-fn protocol(name: &str) -> Result<Protocol, RequestError> {
+pub(super) fn protocol(name: &str) -> Result<Protocol, RequestError> {
     Protocol::parse(name)
         .ok_or_else(|| RequestError::Message("`protocol` is neither scim nor webhook".to_owned()))
 }
@@ -186,7 +159,9 @@ fn target(status: Status) -> proto::Receiver {
         error: item.error,
         retry_time: Some(timestamp(item.retry)),
     };
+    let is_scim = status.id.protocol == Protocol::Scim;
     proto::Receiver {
+        options: is_scim.then(|| options(&status.account)),
         explanation: status.explanation(),
         app: status.app,
         protocol: status.id.protocol.to_string(),
@@ -210,46 +185,25 @@ fn target(status: Status) -> proto::Receiver {
     }
 }
 
+fn options(app: &DirectoryObject) -> proto::TargetOptions {
+    let text = |attribute| app.text(attribute).to_owned();
+    let list = |attribute| app.texts(attribute).map(str::to_owned).collect();
+    proto::TargetOptions {
+        adopt: app.is_set(SCIM_ADOPTS),
+        delete: app.is_set(SCIM_DELETES),
+        user_name: text(SCIM_USER_NAME),
+        unused_features: list(SCIM_LACKS),
+        brake_creation: app.is_set(SCIM_BRAKES_CREATION),
+        token_address: text(SCIM_TOKEN_ADDRESS),
+        client_id: text(SCIM_CLIENT_ID),
+        scopes: list(SCIM_SCOPE),
+    }
+}
+
 fn missing_features(features: Features) -> Vec<proto::LackingFeature> {
     let missing_features = features.iter().map(|feature| proto::LackingFeature {
         name: feature.as_str().to_owned(),
         fallback: feature.fallback().to_owned(),
     });
     missing_features.collect()
-}
-
-fn receipt(receipt: DeprovisioningStatus) -> proto::Receipt {
-    proto::Receipt {
-        change_revision: receipt.revision.0,
-        confirmations: receipt
-            .confirmations
-            .into_iter()
-            .map(confirmation)
-            .collect(),
-        by_hand: receipt.manual_tasks.into_iter().map(confirmation).collect(),
-    }
-}
-
-fn confirmation(confirmation: Confirmation) -> proto::Confirmation {
-    proto::Confirmation {
-        protocol: confirmation
-            .protocol
-            .map(|protocol| protocol.to_string())
-            .unwrap_or_default(),
-        confirmed: matches!(confirmation.answer, Answer::Confirmed(_)),
-        no_account_found: matches!(confirmation.answer, Answer::NoAccountFound { .. }),
-        pending: confirmation.is_pending(),
-        reason: confirmation
-            .answer
-            .obstacle()
-            .unwrap_or_default()
-            .to_owned(),
-        remark: match confirmation.answer {
-            Answer::Confirmed(remark) | Answer::NoAccountFound { remark, .. } => remark,
-            Answer::Pending(_) | Answer::Unasked { .. } | Answer::Open(_) => String::new(),
-        },
-        tick_time: confirmation.tick.as_ref().map(|tick| timestamp(tick.time)),
-        ticked_by: confirmation.tick.map(|tick| tick.by).unwrap_or_default(),
-        app: confirmation.app,
-    }
 }

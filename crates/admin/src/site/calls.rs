@@ -3,12 +3,16 @@
 use std::time::Duration;
 
 use quorid_api::proto::{
-    CertificateStatus, ChangeCertificatesRequest, ChangeSiteRequest, GetCertificatesRequest,
-    GetSiteRequest, RunChecksRequest, RunChecksResponse, SiteSettings,
+    AcmeStatus, CertificateStatus, ChangeCertificatesRequest, ChangeSiteRequest, DeleteAcmeRequest,
+    GetCertificatesRequest, GetSiteRequest, RenewAcmeRequest, RunChecksRequest, RunChecksResponse,
+    SiteSettings, UpdateAcmeRequest,
 };
 use quorid_service::AtRevision;
 
-use crate::call::{Call, CallResult};
+use crate::{
+    call::{Call, CallResult},
+    patch,
+};
 
 impl Call<'_> {
     pub(crate) async fn get_certificates(
@@ -32,6 +36,51 @@ impl Call<'_> {
             .change_certificates(self.caller, &request)
             .await?;
         Ok(self.frontend.certificates(self.caller).await?)
+    }
+
+    pub(crate) async fn update_acme(self, request: UpdateAcmeRequest) -> CallResult<AcmeStatus> {
+        let stored = UpdateAcmeRequest {
+            acme: self.frontend.certificates(self.caller).await?.value.acme,
+            ..UpdateAcmeRequest::default()
+        };
+        let mask = request.update_mask.as_ref();
+        let merged = patch::merge("UpdateAcmeRequest", &stored, &request, mask)?;
+        let settings = merged
+            .acme
+            .and_then(|acme| acme.settings)
+            .unwrap_or_default();
+        let change = ChangeCertificatesRequest {
+            acme: Some(settings.clone()),
+            eab_key: request.eab_key,
+            agree_tos: request.agree_tos,
+            ..ChangeCertificatesRequest::default()
+        };
+        let mut changed = self.change_acme(change).await?;
+        if self.caller.dry_run {
+            changed.value.settings = Some(settings);
+        }
+        Ok(changed)
+    }
+
+    pub(crate) async fn delete_acme(self, _: DeleteAcmeRequest) -> CallResult<()> {
+        let change = ChangeCertificatesRequest {
+            remove_acme: true,
+            ..ChangeCertificatesRequest::default()
+        };
+        Ok(self.change_acme(change).await?.map(drop))
+    }
+
+    pub(crate) async fn renew_acme(self, _: RenewAcmeRequest) -> CallResult<AcmeStatus> {
+        let change = ChangeCertificatesRequest {
+            renew_now: true,
+            ..ChangeCertificatesRequest::default()
+        };
+        self.change_acme(change).await
+    }
+
+    async fn change_acme(self, change: ChangeCertificatesRequest) -> CallResult<AcmeStatus> {
+        let changed = self.change_certificates(change).await?;
+        Ok(changed.map(|status| status.acme.unwrap_or_default()))
     }
 
     pub(crate) async fn run_checks(self, _: RunChecksRequest) -> CallResult<RunChecksResponse> {

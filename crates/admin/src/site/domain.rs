@@ -222,6 +222,9 @@ impl LockedOutUser {
             .dry_run()
             .send_invitations(&account, RESEND, None)
             .await?;
+        if client.is_dry_run() {
+            return Ok(Ok(()));
+        }
         if self.has_password {
             let change = UpdateAccount {
                 password: PasswordChange::Remove,

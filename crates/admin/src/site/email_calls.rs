@@ -1,15 +1,61 @@
-//! gRPC service `quorid.v1.Mail`: tests of a server's email settings.
+//! gRPC service `quorid.v1.Mail`: the email settings, and their test.
 
-use quorid_api::proto::{SendTestMailRequest, SendTestMailResponse};
+use quorid_api::proto::{
+    ChangeSiteRequest, DeleteEmailRequest, EmailStatus, GetEmailRequest, MailSettings,
+    SendTestMailRequest, SendTestMailResponse, UpdateEmailRequest,
+};
 use quorid_directory::AttributeSyntax;
 use quorid_service::AtRevision;
 
 use crate::{
     call::{Call, CallResult},
+    patch,
     status::RequestError,
 };
 
 impl Call<'_> {
+    pub(crate) async fn get_email(self, _: GetEmailRequest) -> CallResult<EmailStatus> {
+        Ok(self
+            .frontend
+            .site(self.caller)
+            .await?
+            .map(|site| EmailStatus {
+                settings: Some(site.mail.unwrap_or_default()),
+                has_secret: !site.mail_secret_fingerprint.is_empty(),
+                overridden_by: site.report.unwrap_or_default().servers_with_own_mail,
+            }))
+    }
+
+    pub(crate) async fn update_email(self, request: UpdateEmailRequest) -> CallResult<EmailStatus> {
+        let stored = UpdateEmailRequest {
+            email: Some(self.get_email(GetEmailRequest {}).await?.value),
+            ..UpdateEmailRequest::default()
+        };
+        let mask = request.update_mask.as_ref();
+        let merged = patch::merge("UpdateEmailRequest", &stored, &request, mask)?;
+        let email = merged.email.unwrap_or_default();
+        let change = ChangeSiteRequest {
+            mail: email.settings.clone(),
+            mail_secret: request.secret,
+            skip_test: request.skip_test,
+            ..ChangeSiteRequest::default()
+        };
+        self.frontend.change_site(self.caller, &change).await?;
+        if self.caller.dry_run {
+            return self.at_current_revision(email);
+        }
+        self.get_email(GetEmailRequest {}).await
+    }
+
+    pub(crate) async fn delete_email(self, _: DeleteEmailRequest) -> CallResult<()> {
+        let change = ChangeSiteRequest {
+            mail: Some(MailSettings::default()),
+            ..ChangeSiteRequest::default()
+        };
+        self.frontend.change_site(self.caller, &change).await?;
+        self.at_current_revision(())
+    }
+
     pub(crate) async fn send_test_mail(
         self,
         request: SendTestMailRequest,

@@ -1,11 +1,23 @@
 //! gRPC service `Sources`: the HR files and LDAP servers that users are synced from.
 
-use quorid_api::proto::{
-    ListSourcesRequest, RecordFileSyncRequest, RemoveSourceRequest, SetSourceRequest, SourceList,
-    SyncSourceRequest,
+use quorid_api::{
+    Reason,
+    proto::{
+        CreateSourceRequest, DeleteSourceRequest, GetSourceRequest, LdapSourceSettings,
+        ListSourcesRequest, ListUnstoredPasswordsRequest, ListUnstoredPasswordsResponse,
+        RecordFileSyncRequest, RemoveSourceRequest, SetSourceRequest, Source, SourceList,
+        StartSyncRequest, SyncSourceRequest, TestSourceRequest, TestSourceResponse,
+        UpdateSourceRequest,
+    },
 };
+use quorid_service::{AtRevision, SsoUpdateError};
 
-use crate::call::{Call, CallResult};
+use crate::{
+    Error, ErrorKind,
+    call::{Call, CallResult},
+    patch,
+    status::CallError,
+};
 
 impl Call<'_> {
     pub(crate) async fn list_sources(self, request: ListSourcesRequest) -> CallResult<SourceList> {
@@ -40,4 +52,151 @@ impl Call<'_> {
     ) -> CallResult<SourceList> {
         Ok(self.frontend.record_file_sync(self.caller, request).await?)
     }
+
+    pub(crate) async fn get_source(self, request: GetSourceRequest) -> CallResult<Source> {
+        self.source(&request.name).await
+    }
+
+    pub(crate) async fn create_source(self, request: CreateSourceRequest) -> CallResult<Source> {
+        let source = request.source.unwrap_or_default();
+        let name = name_of(&source);
+        let all = self.frontend.sources(self.caller).await?;
+        if select(all, name).is_ok() {
+            let why = format!("the source `{name}` already exists");
+            return Err(CallError::already_exists(Reason::SourceExists, why));
+        }
+        self.store_source(source, request.bind_password, request.skip_test)
+            .await
+    }
+
+    pub(crate) async fn update_source(self, request: UpdateSourceRequest) -> CallResult<Source> {
+        let name = request.source.as_ref().map_or("", name_of);
+        let stored = UpdateSourceRequest {
+            source: Some(self.source(name).await?.value),
+            ..UpdateSourceRequest::default()
+        };
+        let mask = request.update_mask.as_ref();
+        let merged = patch::merge("UpdateSourceRequest", &stored, &request, mask)?;
+        let source = merged.source.unwrap_or_default();
+        // An admin must be able to pause a source whose servers are down.
+        let ldap_of = |source: &Source| source.settings.clone()?.ldap;
+        let keeps_ldap = request.bind_password.is_empty()
+            && ldap_of(&source) == stored.source.as_ref().and_then(ldap_of);
+        self.store_source(
+            source,
+            request.bind_password,
+            request.skip_test || keeps_ldap,
+        )
+        .await
+    }
+
+    pub(crate) async fn delete_source(self, request: DeleteSourceRequest) -> CallResult<()> {
+        self.source(&request.name).await?;
+        let removed = self.frontend.remove_source(self.caller, &request.name);
+        Ok(removed.await?.map(drop))
+    }
+
+    pub(crate) async fn test_source(
+        self,
+        request: TestSourceRequest,
+    ) -> CallResult<TestSourceResponse> {
+        let test = SetSourceRequest {
+            settings: self.source(&request.name).await?.value.settings,
+            test_only: true,
+            ..SetSourceRequest::default()
+        };
+        let mut response = TestSourceResponse::default();
+        match Box::pin(self.frontend.set_source(self.caller, test)).await {
+            Ok(tested) => response.results = tested.value.test_results,
+            // A failure of the source is the result of the test, not an error of the call.
+            Err(SsoUpdateError::Invalid { why, .. }) => response.error = why,
+            Err(error) => return Err(error.into()),
+        }
+        self.at_current_revision(response)
+    }
+
+    pub(crate) async fn start_sync(self, request: StartSyncRequest) -> CallResult<Source> {
+        self.source(&request.name).await?;
+        let sync = SyncSourceRequest {
+            name: request.name,
+            dry_run: request.preview,
+            approve: request.approve,
+            adopt: request.adopt,
+        };
+        select(
+            self.frontend.request_sync(self.caller, &sync).await?,
+            &sync.name,
+        )
+    }
+
+    pub(crate) async fn list_unstored_passwords(
+        self,
+        request: ListUnstoredPasswordsRequest,
+    ) -> CallResult<ListUnstoredPasswordsResponse> {
+        let source = self.source(&request.name).await?.value;
+        let list = self
+            .frontend
+            .sources_with_unstored(self.caller, name_of(&source));
+        Ok(list.await?.map(|list| ListUnstoredPasswordsResponse {
+            count: list.unstored_count,
+            usernames: list.unstored_users,
+        }))
+    }
+
+    /// Reads the source with this name, for an admin.
+    async fn source(self, name: &str) -> CallResult<Source> {
+        select(self.frontend.sources(self.caller).await?, name)
+    }
+
+    async fn store_source(
+        self,
+        source: Source,
+        bind_password: String,
+        skip_test: bool,
+    ) -> CallResult<Source> {
+        let mut settings = source.settings.clone().unwrap_or_default();
+        settings.every_minutes = source.every.map_or(Some(0), whole_minutes).ok_or_else(|| {
+            CallError::invalid_setting("every", "the interval must be a whole number of minutes")
+        })?;
+        // In JSON, a file source has empty LDAP settings.
+        settings
+            .ldap
+            .take_if(|ldap| *ldap == LdapSourceSettings::default());
+        let request = SetSourceRequest {
+            settings: Some(settings),
+            bind_password,
+            skip_test,
+            test_only: false,
+        };
+        let all = self.set_source(request).await?;
+        if self.caller.dry_run {
+            return self.at_current_revision(source);
+        }
+        select(all, name_of(&source))
+    }
+}
+
+fn name_of(source: &Source) -> &str {
+    source
+        .settings
+        .as_ref()
+        .map_or("", |settings| &settings.name)
+}
+
+fn select(all: AtRevision<SourceList>, name: &str) -> CallResult<Source> {
+    let AtRevision { value, revision } = all;
+    let mut sources = value.sources.into_iter();
+    let found = sources.find(|source| name_of(source).eq_ignore_ascii_case(name));
+    let value = found.ok_or_else(|| {
+        let why = format!("there is no source `{}`", name.escape_debug());
+        Error::new(ErrorKind::NotFound(Reason::SourceNotFound), why)
+    })?;
+    Ok(AtRevision { value, revision })
+}
+
+fn whole_minutes(duration: prost_types::Duration) -> Option<u32> {
+    if duration.nanos != 0 || duration.seconds % 60 != 0 {
+        return None;
+    }
+    u32::try_from(duration.seconds / 60).ok()
 }

@@ -46,7 +46,7 @@ impl Permissions<'_> {
     }
 
     /// Checks that the client is an admin, using the newest state of the directory.
-    pub(crate) async fn authorize_admin(
+    pub async fn authorize_admin(
         self,
         caller: &Caller,
         what: &'static str,

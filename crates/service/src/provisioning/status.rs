@@ -5,7 +5,7 @@
 //! which the changes were delivered. An *item* is a user, a group or a membership at a SCIM target.
 
 use quorid_directory::{
-    Action, ObjectId, ObjectSelector, StateView as _, Time,
+    Action, DirectoryObject, ObjectId, ObjectSelector, StateView as _, Time,
     provisioning::{Features, Options, Pause, Progress, TargetId},
 };
 use quorid_storage::Fault;
@@ -32,6 +32,8 @@ pub struct Status {
     pub id: TargetId,
     /// Username of the app.
     pub app: String,
+    /// The app's service account, whose attributes hold the target's options.
+    pub account: DirectoryObject,
     /// The target's URL.
     pub address: String,
     /// Fingerprint of its secret. Only [`Deliveries::list`] sets it.
@@ -228,6 +230,7 @@ impl TargetView {
         Ok(Status {
             id: target.id,
             app: self.app.username().to_owned(),
+            account: self.app.clone(),
             address: self.app.text(target.id.protocol.url_attribute()).to_owned(),
             secret_fingerprint: String::new(),
             header_fingerprint: String::new(),

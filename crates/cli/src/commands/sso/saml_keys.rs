@@ -3,10 +3,9 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use futures_util::TryStreamExt as _;
-use quorid_admin::model::names::{Names, values};
-use quorid_api::{Account, AccountKinds, ChangeSsoRequest, Read};
-use quorid_directory::{SAML_ENTITY, SAML_KEY, SsoConfiguration};
+use quorid_admin::site::saml_keys::check_removal;
+use quorid_api::ChangeSsoRequest;
+use quorid_directory::SsoConfiguration;
 
 use super::show;
 use crate::shared::{
@@ -64,35 +63,7 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
 
 async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResult {
     let client = &context.client;
-    let read = Read::Linearizable;
-    let keys = client.sso().await?.saml_keys;
-    let ids: Vec<_> = keys.into_iter().map(|key| key.id).collect();
-    if !ids.contains(&id) || ids.len() == 1 {
-        let why = format!("`{id}` is not a SAML key, or is the only SAML key");
-        return Err(CommandFailure::usage(why).hint("quorid sso show"));
-    }
-    let names = Names::read(client, read).await?;
-    let filter = format!("{}=*", names.by_number(SAML_ENTITY));
-    let apps = client.accounts_of(AccountKinds::Services, &filter, read);
-    let apps: Vec<_> = apps.try_collect().await?;
-    // An app uses the key that it names, or the first key if it names no existing one.
-    let uses_key = |app: &&Account| {
-        let chosen = values(&app.attributes, names.by_number(SAML_KEY))
-            .iter()
-            .find(|value| ids.contains(value));
-        *chosen.unwrap_or(&ids[0]) == id
-    };
-    let app_names: Vec<_> = apps
-        .iter()
-        .filter(uses_key)
-        .map(|app| app.login_name.as_str())
-        .collect();
-    if let (Some(first), Some(other)) = (app_names.first(), ids.iter().find(|other| **other != id))
-    {
-        let why = format!("the key is still used by {}", app_names.join(", "));
-        return Err(CommandFailure::usage(why)
-            .hint(format!("quorid app modify {first} --saml-key {other}")));
-    }
+    check_removal(&id, client).await?;
     let change = ChangeSsoRequest {
         remove_saml_key: id,
         ..ChangeSsoRequest::default()

@@ -6,8 +6,8 @@ use std::{
 };
 
 use quorid_directory::{
-    LoginPageAppearance, ObjectView as _, Operation, Revision, SigningKeyRotationStep, Site,
-    SsoConfiguration, SsoSigningKey, StateView as _, is_app,
+    LoginPageAppearance, ObjectView as _, Operation, RequestId, Revision, SigningKeyRotationStep,
+    Site, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
 };
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
@@ -48,6 +48,8 @@ pub struct SsoUpdate {
     /// Whether a new cluster secret and new signing keys replace the present ones at once, for
     /// example after a server was stolen. All codes and tokens of apps become invalid.
     pub renews_keys: bool,
+    /// Id of a request that renews the keys, so that a retry does not renew them again.
+    pub renewal_request: Option<RequestId>,
     /// Minimum number of SAML keys. Missing keys are generated.
     pub saml_keys_min: usize,
     /// Id of a SAML key to remove, or empty. The only remaining key is never removed.
@@ -166,17 +168,28 @@ impl Sso<'_> {
         };
         for _ in 0..ATTEMPTS_MAX {
             self.service.read_barrier(caller).await?;
+            if let Some(request) = change.renewal_request
+                && self.has_renewed_keys(request)?
+            {
+                return Ok(self.read_overview()?);
+            }
             let stored = self.service.node.read()?.sso_configuration()?;
-            let new = self.apply_update(stored.clone(), &change, threads).await?;
+            let new = self
+                .apply_update(caller, stored.clone(), &change, threads)
+                .await?;
             if stored.as_ref() == Some(&new) {
                 return Ok(self.read_overview()?);
             }
             let operation = Operation::ConfigureSso(Box::new(new.clone()));
-            self.service
-                .submit(caller, principal.clone(), operation)
+            let accepted = self
+                .service
+                .propose_any(caller, principal.clone(), change.renewal_request, operation)
                 .await?;
             if caller.dry_run {
-                return Ok(self.read_overview()?);
+                return Ok(accepted.answer(SsoConfigurationOverview {
+                    configuration: Some(new),
+                    has_secret: true,
+                }));
             }
             // The update has no effect if a concurrent change came first, so read the result and
             // compare everything except its version.
@@ -200,10 +213,21 @@ impl Sso<'_> {
         Err(SsoUpdateError::ChangedMeanwhile)
     }
 
+    /// Whether an earlier attempt of this request has renewed the keys. The state machine cannot
+    /// recognize the retry, because it is based on a later version of the configuration.
+    fn has_renewed_keys(self, request: RequestId) -> Result<bool, Fault> {
+        let view = self.service.node.read()?;
+        let epoch = view.login_epoch()?;
+        let outcome = view.outcome(&request)?;
+        Ok(outcome.is_some_and(|outcome| outcome.result.is_ok() && outcome.revision <= epoch))
+    }
+
     /// Computes the configuration that a change leads to. The initial setup and `renews_keys`
-    /// create a cluster secret and signing keys, and share the secret with the other servers.
+    /// create a cluster secret and signing keys, and share the secret with the other servers. A
+    /// dry run stores no secret.
     async fn apply_update(
         self,
+        caller: &Caller,
         stored: Option<SsoConfiguration>,
         change: &SsoUpdate,
         threads: &Arc<dyn Executor>,
@@ -243,7 +267,9 @@ impl Sso<'_> {
             }
             // The present secret encrypts the seeds of authenticator apps. Fetch it, so that
             // `earlier_secrets` can keep it; otherwise those seeds would be lost.
-            self.service.node.obtain_secret(current.secret).await?;
+            if !caller.dry_run {
+                self.service.node.obtain_secret(current.secret).await?;
+            }
         }
         // This is the initial setup or a renewal, so generate a new secret and new keys.
         let mut random = Zeroizing::new([0; 32]);
@@ -265,11 +291,10 @@ impl Sso<'_> {
         self.add_saml_keys(&mut new, saml_keys_min, &secret, threads)
             .await?;
         // The secret must be on the disks of a majority before a command names it.
-        self.service
-            .node
-            .share_secret(secret)
-            .await
-            .map_err(ServiceError::from)?;
+        if !caller.dry_run {
+            let shared = self.service.node.share_secret(secret).await;
+            shared.map_err(ServiceError::from)?;
+        }
         Ok(new)
     }
 

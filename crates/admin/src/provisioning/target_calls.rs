@@ -1,0 +1,277 @@
+//! gRPC service `quorid.v1.Deliveries`: a provisioning target as a resource.
+
+use quorid_api::{
+    AccountName, Read, Reason, Receiver,
+    proto::{self, TargetWithSecret, UpdateTargetRequest, control_receiver_request::Control},
+};
+use quorid_directory::provisioning::Protocol;
+use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
+use quorid_service::{
+    AtRevision,
+    provisioning::{State, normalize_header, webhook_secret},
+    secret_fingerprint,
+};
+use zeroize::Zeroizing;
+
+use super::{ScimOptions, TargetSpec, calls::protocol};
+use crate::{
+    Error, ErrorKind,
+    call::{Call, CallResult},
+    model::{
+        names::Names,
+        requests::{account_update, replace_or_clear},
+    },
+    patch,
+    status::CallError,
+};
+
+impl Call<'_> {
+    pub(crate) async fn get_target(self, request: proto::GetTargetRequest) -> CallResult<Receiver> {
+        self.target(&request.app, &request.protocol).await
+    }
+
+    pub(crate) async fn create_target(
+        self,
+        request: proto::CreateTargetRequest,
+    ) -> CallResult<TargetWithSecret> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_admin(self.caller, "managing provisioning")
+            .await?;
+        let target = request.target.unwrap_or_default();
+        let app = AccountName::meant_by(&target.app).to_string();
+        // `add` completes a target without a secret, and reports the other errors itself.
+        if let Ok(existing) = self.target(&app, &target.protocol).await
+            && existing.value.state != State::NoSecret.as_str()
+        {
+            let why = format!("{} already has a {} target", target.app, target.protocol);
+            return Err(CallError::already_exists(Reason::TargetExists, why));
+        }
+        let preset = Some(request.preset).filter(|preset| !preset.is_empty());
+        let mut spec = spec(&target, preset, &request.header)?;
+        spec.paused = request.paused;
+        let secret = Secret::new(spec.protocol, request.secret);
+        let mut added = Box::pin(spec.add(&secret.text, &request.header, &self.client())).await?;
+        if self.caller.dry_run {
+            added.options = target.options;
+            return self.at_current_revision(TargetWithSecret {
+                target: Some(added),
+                secret: String::new(),
+            });
+        }
+        let stored = self.target(&app, &added.protocol).await?;
+        Ok(stored.map(|target| secret.into_response(target)))
+    }
+
+    pub(crate) async fn update_target(self, request: UpdateTargetRequest) -> CallResult<Receiver> {
+        let given = request.target.clone().unwrap_or_default();
+        let app = AccountName::meant_by(&given.app);
+        let stored = UpdateTargetRequest {
+            target: Some(self.target(&app.to_string(), &given.protocol).await?.value),
+            ..UpdateTargetRequest::default()
+        };
+        let mask = request.update_mask.as_ref();
+        let merged = patch::merge("UpdateTargetRequest", &stored, &request, mask)?;
+        let target = merged.target.unwrap_or_default();
+        // Validate the header now, so that a rejected request changes nothing.
+        normalize_header(&merged.header)?;
+        let spec = spec(&target, None, &merged.header)?;
+        let client = self.client();
+        let edits = spec.edits(&Names::read(&client, Read::Stale).await?)?;
+        client
+            .update_account(account_update(app.clone(), edits))
+            .await?;
+        let has_header = mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "header"));
+        if has_header && spec.protocol == Protocol::Webhook {
+            let control = Control::Header(merged.header);
+            self.control(app.to_string(), given.protocol, control, String::new())
+                .await?;
+        }
+        if self.caller.dry_run {
+            return self.at_current_revision(target);
+        }
+        self.target(&app.to_string(), &target.protocol).await
+    }
+
+    pub(crate) async fn delete_target(self, request: proto::DeleteTargetRequest) -> CallResult<()> {
+        let target = self.target(&request.app, &request.protocol).await?.value;
+        let client = self.client();
+        let names = Names::read(&client, Read::Stale).await?;
+        // A target exists as long as its app has its URL.
+        let url = names.by_number(protocol(&target.protocol)?.url_attribute());
+        let edits = vec![replace_or_clear(url, Vec::new())];
+        client
+            .update_account(account_update(AccountName::meant_by(&target.app), edits))
+            .await?;
+        self.at_current_revision(())
+    }
+
+    pub(crate) async fn set_target_secret(
+        self,
+        request: proto::SetTargetSecretRequest,
+    ) -> CallResult<TargetWithSecret> {
+        let secret = Secret::new(protocol(&request.protocol)?, request.secret);
+        let control = Control::Secret(secret.text.to_string());
+        self.control(
+            request.app.clone(),
+            request.protocol.clone(),
+            control,
+            request.request_id,
+        )
+        .await?;
+        let stored = self.target(&request.app, &request.protocol).await?;
+        Ok(stored.map(|target| secret.into_response(target)))
+    }
+
+    pub(crate) async fn pause_target(
+        self,
+        request: proto::PauseTargetRequest,
+    ) -> CallResult<Receiver> {
+        let control = Control::Pause(());
+        self.control(request.app, request.protocol, control, request.request_id)
+            .await
+    }
+
+    pub(crate) async fn resume_target(
+        self,
+        request: proto::ResumeTargetRequest,
+    ) -> CallResult<Receiver> {
+        let control = Control::Resume(());
+        self.control(request.app, request.protocol, control, request.request_id)
+            .await
+    }
+
+    pub(crate) async fn compare_target(
+        self,
+        request: proto::CompareTargetRequest,
+    ) -> CallResult<Receiver> {
+        let control = Control::Compare(());
+        self.control(request.app, request.protocol, control, request.request_id)
+            .await
+    }
+
+    pub(crate) async fn approve_target(
+        self,
+        request: proto::ApproveTargetRequest,
+    ) -> CallResult<Receiver> {
+        let control = Control::Approve(request.count);
+        self.control(request.app, request.protocol, control, request.request_id)
+            .await
+    }
+
+    pub(crate) async fn rewind_target(
+        self,
+        request: proto::RewindTargetRequest,
+    ) -> CallResult<Receiver> {
+        let control = Control::Rewind(request.revision);
+        self.control(request.app, request.protocol, control, request.request_id)
+            .await
+    }
+
+    async fn control(
+        self,
+        app: String,
+        protocol: String,
+        control: Control,
+        request_id: String,
+    ) -> CallResult<Receiver> {
+        // `ControlReceiver` reports a missing target as an invalid setting.
+        self.target(&app, &protocol).await?;
+        self.control_receiver(proto::ControlReceiverRequest {
+            app,
+            protocol,
+            request_id,
+            control: Some(control),
+        })
+        .await
+    }
+
+    /// Reads a target for an admin. `app` is a resource name.
+    async fn target(self, app: &str, protocol_name: &str) -> CallResult<Receiver> {
+        let protocol = protocol(protocol_name)?;
+        // An empty name would list the targets of all apps.
+        crate::convert::account_name(app)?;
+        let request = proto::ListReceiversRequest {
+            app: app.to_owned(),
+        };
+        let AtRevision { value, revision } = self.list_receivers(request).await?;
+        let mut targets = value.receivers.into_iter();
+        let found = targets.find(|target| target.protocol == protocol.as_str());
+        let value = found.ok_or_else(|| {
+            let why = format!("the app has no {protocol} target");
+            Error::new(ErrorKind::NotFound(Reason::TargetNotFound), why)
+        })?;
+        Ok(AtRevision { value, revision })
+    }
+}
+
+/// Converts a target to a spec. Fails if it has options of the other protocol.
+fn spec(target: &Receiver, preset: Option<String>, header: &str) -> Result<TargetSpec, CallError> {
+    let protocol = protocol(&target.protocol)?;
+    let options = target.options.clone().unwrap_or_default();
+    let optional = |text: String| Some(text).filter(|text| !text.is_empty());
+    let scim = ScimOptions {
+        preset,
+        adopt: options.adopt,
+        delete: options.delete,
+        user_name: optional(options.user_name),
+        no_groups: false,
+        lacks: options.unused_features,
+        brake_creation: options.brake_creation,
+        token_address: optional(options.token_address),
+        client_id: optional(options.client_id),
+        scope: options.scopes,
+    };
+    if protocol == Protocol::Webhook && scim != ScimOptions::default() {
+        return Err(CallError::invalid_setting(
+            "protocol",
+            "a webhook takes no SCIM options",
+        ));
+    }
+    if protocol == Protocol::Scim && !header.is_empty() {
+        return Err(CallError::invalid_setting(
+            "header",
+            "only webhooks can have a header",
+        ));
+    }
+    Ok(TargetSpec {
+        app: target.app.clone(),
+        protocol,
+        address: target.address.clone(),
+        scim,
+        paused: false,
+    })
+}
+
+/// A target's secret, from the request or generated.
+struct Secret {
+    text: Zeroizing<String>,
+    is_generated: bool,
+}
+
+impl Secret {
+    fn new(protocol: Protocol, given: String) -> Self {
+        let is_generated = protocol == Protocol::Webhook && given.is_empty();
+        let text = if is_generated {
+            let mut key = Zeroizing::new([0; 32]);
+            ThreadRandom.fill(key.as_mut_slice());
+            webhook_secret(&key)
+        } else {
+            Zeroizing::new(given)
+        };
+        Self { text, is_generated }
+    }
+
+    /// Reveals a generated secret only if it was stored, which it is not by a retry or a dry run.
+    fn into_response(self, target: Receiver) -> TargetWithSecret {
+        let is_stored = target.secret_fingerprint == secret_fingerprint(self.text.as_bytes());
+        TargetWithSecret {
+            target: Some(target),
+            secret: if self.is_generated && is_stored {
+                self.text.to_string()
+            } else {
+                String::new()
+            },
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! gRPC service `quorid.v1.Sso`: branding and signing keys.
+
+use quorid_api::{
+    Reason,
+    proto::{
+        self, Appearance, ChangeSsoRequest, CreateSamlKeysRequest, DeleteSamlKeyRequest,
+        GetAppearanceRequest, GetSsoRequest, RenewKeysRequest, SsoConfiguration,
+        UpdateAppearanceRequest,
+    },
+};
+use quorid_directory::SiteText;
+use quorid_service::SsoUpdate;
+
+use super::saml_keys;
+use crate::{
+    Error, ErrorKind,
+    call::{Call, CallResult},
+    convert, patch,
+    status::CallError,
+};
+
+impl Call<'_> {
+    pub(crate) async fn get_appearance(self, _: GetAppearanceRequest) -> CallResult<Appearance> {
+        Ok(self.get_sso(GetSsoRequest {}).await?.map(appearance))
+    }
+
+    pub(crate) async fn update_appearance(
+        self,
+        request: UpdateAppearanceRequest,
+    ) -> CallResult<Appearance> {
+        let stored = self.get_appearance(GetAppearanceRequest {}).await?.value;
+        let given = request.appearance.unwrap_or_default();
+        let new = patch::merge("Appearance", &stored, &given, request.update_mask.as_ref())?;
+        let texts = [
+            (SiteText::HelpContact, new.help_contact),
+            (SiteText::PrivacyUrl, new.privacy_url),
+            (SiteText::TermsUrl, new.terms_url),
+            (SiteText::ImprintUrl, new.imprint_url),
+            (SiteText::InvitationText, new.invitation_text),
+        ];
+        let texts = texts.map(|(text, value)| proto::SiteText {
+            name: text.as_str().to_owned(),
+            value,
+        });
+        let change = ChangeSsoRequest {
+            name: Some(new.name),
+            color: Some(new.accent),
+            logo: Some(new.logo),
+            dark_logo: Some(new.dark_logo),
+            texts: texts.into(),
+            ..ChangeSsoRequest::default()
+        };
+        Ok(self.change_sso(change).await?.map(appearance))
+    }
+
+    pub(crate) async fn renew_keys(
+        self,
+        request: RenewKeysRequest,
+    ) -> CallResult<SsoConfiguration> {
+        let update = SsoUpdate {
+            renews_keys: true,
+            renewal_request: convert::request_id(&request.request_id)?,
+            ..SsoUpdate::default()
+        };
+        let renewed = self
+            .service
+            .sso()
+            .configure(self.caller, update, &self.frontend.threads);
+        Ok(renewed
+            .await?
+            .map(|sso| convert::sso_configuration(sso, self.frontend)))
+    }
+
+    pub(crate) async fn create_saml_keys(
+        self,
+        request: CreateSamlKeysRequest,
+    ) -> CallResult<SsoConfiguration> {
+        let count_max = quorid_directory::SsoConfiguration::SAML_KEYS_MAX;
+        if !(1..=count_max).contains(&(request.count as usize)) {
+            let why = format!("`count` must be from 1 to {count_max}");
+            return Err(CallError::invalid_setting("count", why));
+        }
+        let change = ChangeSsoRequest {
+            saml_keys_min: request.count,
+            ..ChangeSsoRequest::default()
+        };
+        self.change_sso(change).await
+    }
+
+    pub(crate) async fn delete_saml_key(self, request: DeleteSamlKeyRequest) -> CallResult<()> {
+        let keys = self.get_sso(GetSsoRequest {}).await?.value.saml_keys;
+        if !keys.iter().any(|key| key.id == request.id) {
+            let why = "no SAML key has this ID";
+            return Err(Error::new(ErrorKind::NotFound(Reason::KeyNotFound), why).into());
+        }
+        Box::pin(saml_keys::check_removal(&request.id, &self.client())).await?;
+        let change = ChangeSsoRequest {
+            remove_saml_key: request.id,
+            ..ChangeSsoRequest::default()
+        };
+        Ok(self.change_sso(change).await?.map(drop))
+    }
+}
+
+fn appearance(sso: SsoConfiguration) -> Appearance {
+    let text = |text: SiteText| {
+        let entry = sso.texts.iter().find(|entry| entry.name == text.as_str());
+        entry.map(|entry| entry.value.clone()).unwrap_or_default()
+    };
+    Appearance {
+        help_contact: text(SiteText::HelpContact),
+        privacy_url: text(SiteText::PrivacyUrl),
+        terms_url: text(SiteText::TermsUrl),
+        imprint_url: text(SiteText::ImprintUrl),
+        invitation_text: text(SiteText::InvitationText),
+        name: sso.name,
+        accent: sso.color,
+        logo: sso.logo,
+        dark_logo: sso.dark_logo,
+    }
+}
