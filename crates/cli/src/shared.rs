@@ -9,6 +9,7 @@ pub(crate) mod cluster_cache;
 pub(crate) mod confirmation;
 pub(crate) mod consistency;
 pub(crate) mod context;
+pub(crate) mod creator;
 pub(crate) mod destination;
 pub(crate) mod document;
 pub(crate) mod errors;

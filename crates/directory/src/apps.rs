@@ -1,6 +1,7 @@
 //! Apps and APIs: who has access, which flows a client may use, and what goes into its tokens.
 
 pub mod access;
+pub mod admin_api;
 pub(crate) mod api;
 pub mod app;
 pub(crate) mod assertion;

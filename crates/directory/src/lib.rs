@@ -36,7 +36,7 @@ pub use accounts::{
     name_confirmation::has_unconfirmed_name,
 };
 pub use apps::{
-    access,
+    access, admin_api,
     api::{ApiAccess, called_apis, exchangeable_scopes, grant_value},
     app::{self, is_api, is_app, is_oauth_client},
     assertion::Assertion,
@@ -65,8 +65,9 @@ pub use authentication::{
     remedies::{Credential, Fate, Remedy},
     revocation::{HolderName, HolderRevocation},
     token::{
-        AccountToken, InvalidTokenId, NewTokenSpec, PresentedToken, TokenEffect, TokenId,
-        TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSecretDigest,
+        AccessOrigin, AccountToken, AdminAccess, Creator, InvalidTokenId, NewAdminToken,
+        NewTokenSpec, PresentedToken, TokenEffect, TokenId, TokenLabel, TokenPurpose, TokenScope,
+        TokenSecret, TokenSecretDigest,
     },
 };
 #[cfg(feature = "model")]

@@ -54,9 +54,10 @@
 //!
 //! A client with a token has the permissions of the token's account, as far as the token's scope
 //! allows. An API token created without MFA has no roles. No token can change the password of its
-//! own account, create other tokens or delete its own account, because the effect would outlive the
-//! token. As an exception, a user without a password can set one, and create tokens, in a session
-//! that has just started.
+//! own account, give it another token or delete it, because that would prolong the token's access.
+//! As an exception, a user without a password can set one, and create tokens, in a session that has
+//! just started. An admin's API token or access token can create API tokens and client secrets for
+//! other service accounts; no other token creates any.
 
 mod admins;
 mod by_token;
@@ -534,12 +535,13 @@ fn check_create_token<O: ObjectView>(
         // Any client may start an OAuth device login for an app, because the device gets no
         // access until a user approves it.
         TokenPurpose::DeviceLogin => allow_if(is_app(target), Role::Operator),
-        // No client can log in to the web console or to an app as another account. The last three
+        // No client can log in to the web console or to an app as another account. The last four
         // purposes are denied for the client's own account too.
         TokenPurpose::Session
         | TokenPurpose::Grant
         | TokenPurpose::SecondFactor(_)
         | TokenPurpose::RememberedDevice
+        | TokenPurpose::AdminAccess
         | TokenPurpose::ProviderSecret => reject(Rejection::PasswordNeeded { account: target.id }),
         // An API token for another account.
         TokenPurpose::Program => {

@@ -62,12 +62,15 @@ pub fn caller_of(
     Ok(caller)
 }
 
-/// Parses an `authorization` header: `Basic` with username and password, or `Bearer` with an access
-/// token. `Basic` may also have a token as the password.
+/// Parses an `authorization` header: `Basic` with username and password, or `Bearer` with an API
+/// token or an admin access token. `Basic` may also have an API token as the password.
 pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     let (scheme, credentials) = header.split_once(' ').ok_or(AccessDenied::MalformedLogin)?;
     if scheme.eq_ignore_ascii_case("bearer") {
-        let token = PresentedToken::parse(credentials.trim()).ok_or(AccessDenied::WrongToken)?;
+        let text = credentials.trim();
+        let Some(token) = PresentedToken::parse(text) else {
+            return LoginCredentials::from_access_token(text).ok_or(AccessDenied::WrongToken);
+        };
         return Ok(LoginCredentials::Token {
             login_name: None,
             token,

@@ -7,6 +7,7 @@ use quorid_directory::{
     Revision, Schema, StoredHash, Time, TokenPurpose, Username,
 };
 use quorid_node::{Freshness, IfNotLeader};
+use quorid_oidc::SecretFromOauthClient;
 use quorid_passwords::Scope;
 use quorid_runtime::{revoked::Issuance, source::SourceAddress};
 use quorid_state::ReadView;
@@ -143,6 +144,13 @@ pub enum LoginCredentials {
         /// session token.
         purpose: TokenPurpose,
     },
+    /// Login with an OAuth access token for the admin API.
+    AccessToken {
+        /// The id that the token claims, and the digest of its text.
+        token: PresentedToken,
+        /// The signed token.
+        text: SecretFromOauthClient,
+    },
     /// Login whose password was verified earlier, on the same connection or in the same request. It
     /// is valid while the account has that password and may log in.
     Verified {
@@ -177,7 +185,7 @@ impl LoginCredentials {
         match self {
             Self::Password { login_name, .. } => Some(login_name),
             Self::Token { login_name, .. } => login_name.as_ref(),
-            Self::Verified { .. } => None,
+            Self::AccessToken { .. } | Self::Verified { .. } => None,
         }
     }
 }

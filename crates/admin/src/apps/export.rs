@@ -64,6 +64,9 @@ impl Exporter {
         let is_audience = App::parse(&stored).is_audience();
         // A deleted API has only its id, which no file can name.
         let called_name = |id: &String| {
+            if id.parse() == Ok(quorid_directory::admin_api::ID) {
+                return Some(quorid_directory::admin_api::NAME.to_owned());
+            }
             let service = services.iter().find(|service| service.id == *id);
             let other = app.referenced.iter().find(|account| account.id == *id);
             let name = service.map(|service| &service.login_name);

@@ -501,10 +501,8 @@ async fn make_readable(change: &mut Change, names: &Names, client: &Client) -> R
         if change.name == CLIENT_KEY {
             *value = format!("SHA-256 {}", keys::fingerprint(value));
         } else if change.name == CALLS_API {
-            let name = AccountName::meant_by(value);
-            if let Some(api) = stored::get(&name, Read::Linearizable, names, client).await? {
-                *value = api.login_name;
-            }
+            let api = stored::get_api(value, Read::Linearizable, names, client).await?;
+            *value = api.map_or_else(|| value.clone(), |api| api.login_name);
         }
     }
     Ok(())
@@ -557,8 +555,7 @@ async fn resolve_calls(
     let mut references = Vec::new();
     let mut planned = Vec::new();
     for name in calls {
-        let selector = AccountName::meant_by(name);
-        let existing = stored::get(&selector, Read::Linearizable, names, client).await?;
+        let existing = stored::get_api(name, Read::Linearizable, names, client).await?;
         let reference = match existing {
             Some(api) if is_api(&to_service(&api)) => api.id,
             // The app may keep an existing reference to a service that is no longer an API.

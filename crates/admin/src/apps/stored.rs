@@ -1,10 +1,10 @@
 //! Reads the service account of an app, an API or an M2M app.
 
 use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read, Reason};
-use quorid_directory::{AttributeValue, DirectoryObject, Schema, is_oauth_client};
+use quorid_directory::{AttributeValue, DirectoryObject, Schema, admin_api, is_oauth_client};
 use quorid_formats::SERVICE;
 
-use super::attribute::{CALLS_API, CLIENT_ALIAS};
+use super::attribute::{API_ADDRESS, CALLS_API, CLIENT_ALIAS};
 use crate::{
     Error, ErrorKind, Result,
     model::{names, names::Names},
@@ -52,6 +52,25 @@ pub(crate) fn not_found(name: &str) -> Error {
     Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why).hint("quorid app list")
 }
 
+/// Like [`get`], for a name or an id in `calls_api`, which may be that of the built-in admin API.
+pub async fn get_api(
+    reference: &str,
+    read: Read,
+    names: &Names,
+    client: &Client,
+) -> Result<Option<Account>, ApiError> {
+    if reference != admin_api::NAME && reference.parse() != Ok(admin_api::ID) {
+        return get(&AccountName::meant_by(reference), read, names, client).await;
+    }
+    Ok(Some(Account {
+        id: admin_api::ID.to_string(),
+        login_name: admin_api::NAME.to_owned(),
+        kind: SERVICE.to_owned(),
+        attributes: vec![single_value(API_ADDRESS, admin_api::PATH)],
+        ..Account::default()
+    }))
+}
+
 /// Reads the APIs that an app calls, without deleted ones.
 pub async fn called_apis(
     app: &Account,
@@ -61,7 +80,7 @@ pub async fn called_apis(
 ) -> Result<Vec<Account>, ApiError> {
     let mut apis = Vec::new();
     for id in values(app, CALLS_API) {
-        apis.extend(get(&AccountName::meant_by(id), read, names, client).await?);
+        apis.extend(get_api(id, read, names, client).await?);
     }
     Ok(apis)
 }

@@ -168,7 +168,7 @@ pub(crate) const LOGINS: PageTokenFormat<Time> = PageTokenFormat {
 };
 
 pub(crate) const OFFBOARDINGS: PageTokenFormat<(Time, ObjectId)> = PageTokenFormat {
-    list: 20,
+    list: 21,
     encode: |(time, user)| [&time.0.to_be_bytes()[..], user.as_bytes()].concat(),
     decode: |cursor| {
         let (time, user) = cursor.split_first_chunk()?;

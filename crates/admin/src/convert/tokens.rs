@@ -1,10 +1,13 @@
 //! Conversion of access tokens and password links between gRPC messages and types of the directory.
 
 use quorid_api::proto::{
-    CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, Token,
+    CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, Token, TokenCreator,
     revoke_tokens_request::Tokens,
 };
-use quorid_directory::{TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector};
+use quorid_directory::{
+    AccessOrigin, ChangeAuthor, Creator, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
+    TokenSelector,
+};
 use quorid_service::{NewTokenWithSecret, TokenCreationRequest, TokenWithUsername};
 use zeroize::Zeroizing;
 
@@ -157,5 +160,36 @@ pub(crate) fn token(shown: &TokenWithUsername) -> Token {
             token.purpose.as_str()
         }
         .to_owned(),
+        creator: token
+            .creator
+            .as_ref()
+            .map(|credential| creator(credential, &token.created.actor)),
     }
+}
+
+/// Describes the credential with which `author` created a token.
+fn creator(credential: &Creator, author: &ChangeAuthor) -> TokenCreator {
+    let mut message = TokenCreator {
+        kind: credential.kind().to_owned(),
+        ..TokenCreator::default()
+    };
+    match credential {
+        Creator::Certificate | Creator::Password => {
+            message.id = match author {
+                ChangeAuthor::Admin(name) => name.to_string(),
+                ChangeAuthor::Account(id) => id.to_string(),
+                ChangeAuthor::Unauthenticated => String::new(),
+            };
+        }
+        Creator::Session(id) | Creator::ApiToken(id) => message.id = id.to_string(),
+        Creator::AccessToken { id, access } => {
+            message.id = id.to_string();
+            message.app_id = access.client.to_string();
+            message.origin_id = match &access.origin {
+                AccessOrigin::Grant(id) => id.to_string(),
+                AccessOrigin::Credential(id) => id.clone(),
+            };
+        }
+    }
+    message
 }

@@ -12,6 +12,7 @@ use serde::Serialize;
 use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
+    creator::{self, CreatorRecord},
     errors::CommandResult,
     options::{ConnectionOptions, value_name},
     record::{day, if_empty, time},
@@ -38,7 +39,8 @@ Examples:
   quorid token revoke 3f9c2a7b1d0e4c55       by its ID, as shown by `quorid token list`
   quorid token revoke --all gitea            all tokens of the account
 
-Once the command has succeeded, all servers reject the token.";
+Once the command has succeeded, all servers reject the token. The API tokens and client secrets that it
+created stay valid, and the command lists them.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccessTokenSubcommand {
@@ -144,6 +146,12 @@ pub(crate) const COLUMNS: &[TextColumn<TokenRecord>] = &[
     ("last used", |token| {
         if_empty(day(&token.last_use_day), "never").into()
     }),
+    ("created by", |token| {
+        token
+            .creator
+            .as_ref()
+            .map_or("-".to_owned(), ToString::to_string)
+    }),
 ];
 
 async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
@@ -165,11 +173,12 @@ async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
     };
     for tokens in selections {
         context.client.revoke_tokens(&tokens, None).await?;
-        let what = match tokens {
-            TokenName::Id(id) => id,
+        let what = match &tokens {
+            TokenName::Id(id) => id.clone(),
             TokenName::Of(account) => format!("all tokens of {account}"),
         };
         context.report("revoked", &what, format!("revoked {what}"))?;
+        creator::list_created(&tokens, context).await;
     }
     Ok(())
 }
@@ -205,6 +214,7 @@ pub(crate) struct TokenRecord {
     expire_time: String,
     /// Day on which the access token was last used. Empty if it was never used.
     last_use_day: String,
+    creator: Option<CreatorRecord>,
 }
 
 /// JSON output for a new access token: its text, its properties, and the revision of the directory
@@ -228,6 +238,7 @@ impl From<Token> for TokenRecord {
             create_actor: token.create_actor,
             expire_time: time(token.expire_time),
             last_use_day: time(token.last_use_day),
+            creator: token.creator.map(CreatorRecord::from),
         }
     }
 }

@@ -26,6 +26,7 @@ use std::collections::BTreeMap;
 
 use crate::{
     apps::{
+        admin_api,
         api::{called_apis, grants_scope},
         app::is_api,
         claim::Subject,
@@ -213,14 +214,19 @@ impl Inputs<'_> {
             Target::Api {
                 api,
                 client,
+                flow,
                 login,
                 scopes,
-                ..
             } => {
                 self.check_client_and_account(client)?;
                 let is_called = is_api(api) && called_apis(client).any(|id| id == api.id);
                 require(is_called, Refusal::NotCalled)?;
                 require(api.may_log_in(self.now), Refusal::ApiDisabled)?;
+                // An API must not turn the tokens that it receives into its callers' roles.
+                let is_admin_api = api.id == admin_api::ID;
+                if is_admin_api && flow == Flow::TokenExchange {
+                    return Err(FlowRefusal::NotAllowed(flow).into());
+                }
                 let mut admission = self.admit()?;
                 // Without a login, an M2M app is asking in its own name.
                 if let Some(login) = login {
@@ -228,8 +234,12 @@ impl Inputs<'_> {
                     require(is_user, Refusal::NoUser)?;
                     self.check_login(login)?;
                 }
-                self.add_scopes(&mut admission, scopes)?;
-                self.add_roles(&mut admission);
+                if is_admin_api {
+                    admission.scopes = admin_scopes(api, scopes)?;
+                } else {
+                    self.add_scopes(&mut admission, scopes)?;
+                    self.add_roles(&mut admission);
+                }
                 admission.end_by(api.expires().min(client.expires()));
                 Ok(admission)
             }
@@ -364,6 +374,15 @@ impl Admission {
     fn end_by(&mut self, end: Time) {
         self.until = self.until.min(end);
     }
+}
+
+/// The requested scopes of the admin API. No group has to grant them, because they only limit the
+/// permissions that the account has anyway.
+fn admin_scopes(api: &DirectoryObject, requested: &[String]) -> Result<Vec<String>, Refusal> {
+    let mut scopes: Vec<_> = api.texts(API_SCOPE).map(str::to_owned).collect();
+    scopes.retain(|scope| requested.contains(scope));
+    require(!scopes.is_empty(), Refusal::NoScope)?;
+    Ok(scopes)
 }
 
 fn require(condition: bool, otherwise: Refusal) -> Result<(), Refusal> {

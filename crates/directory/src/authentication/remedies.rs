@@ -20,7 +20,8 @@ use crate::{
 pub enum Credential {
     /// A browser's session cookie.
     Session,
-    /// The access and refresh tokens of an app, which depend on a session.
+    /// The access and refresh tokens of an app, which depend on a session. They include its access
+    /// tokens for the admin API.
     AppLogin,
     /// The cookie of an app behind a reverse proxy.
     ForwardAuth,
@@ -265,6 +266,8 @@ impl Remedy {
             // The rules for MFA methods remove these tokens themselves, because they must also
             // update the account.
             TokenPurpose::SecondFactor(_) => false,
+            // Also in a kept session, and for an M2M app: a valid client gets a new one at once.
+            TokenPurpose::AdminAccess => revokes(Credential::AppLogin),
             // These belong to service accounts.
             TokenPurpose::ClientSecret
             | TokenPurpose::DeviceLogin

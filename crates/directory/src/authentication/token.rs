@@ -8,12 +8,16 @@
 //! the digest, because the secret cannot be guessed. A client with a token has the permissions of
 //! the token's account, as far as the token's scope allows.
 
+mod admin_access;
+mod creator;
 mod origin;
 mod rules;
 mod text;
 
 use std::{fmt, str::FromStr};
 
+pub use admin_access::{AccessOrigin, AdminAccess, NewAdminToken};
+pub use creator::Creator;
 pub(crate) use rules::{
     continues_session, end_tokens, find_tokens, revocation_events, revokes_itself,
 };
@@ -125,6 +129,8 @@ pub enum TokenPurpose {
     /// The token stores the directory's encrypted client secret at a provider. No client can
     /// present it.
     ProviderSecret,
+    /// An OAuth access token for the admin API. Its secret is the whole signed text.
+    AdminAccess,
 }
 
 impl TokenPurpose {
@@ -148,8 +154,8 @@ pub enum TokenScope {
     /// application that checks users' passwords.
     #[strum(serialize = "read")]
     Read,
-    /// The token allows every operation of its account, except those whose effect would outlive the
-    /// token, such as setting the password.
+    /// The token allows every operation of its account, except those that would prolong its own
+    /// access, such as setting the account's password.
     #[strum(serialize = "write")]
     Write,
 }
@@ -236,14 +242,19 @@ pub struct AccountToken {
     /// Data with which servers verify a second factor, or the encrypted secret of a provider. Other
     /// tokens have none.
     pub credential: Option<FactorCredential>,
-    /// The [login epoch](ObjectView::login_epoch) in which a session or a grant began; 0 for other
-    /// tokens.
+    /// The [login epoch](ObjectView::login_epoch) in which a session, a grant or an admin access
+    /// token began; 0 for other tokens.
     pub epoch: Revision,
     /// Whether an admin or an MFA login created a user's API token. `None` for other tokens, and
     /// below feature level 16.
     pub is_trusted: Option<bool>,
     /// The identity provider whose login led to a session, a grant or an API token.
     pub provider: Option<ObjectId>,
+    /// The client and origin of an admin access token; `None` for other tokens.
+    pub access: Option<AdminAccess>,
+    /// The credential that created an API token or a client secret. `None` for other tokens, and
+    /// for those from below feature level 16.
+    pub creator: Option<Creator>,
 }
 
 impl AccountToken {
@@ -280,6 +291,8 @@ impl AccountToken {
             epoch: Revision(0),
             is_trusted: None,
             provider: None,
+            access: None,
+            creator: None,
         }
     }
 
@@ -304,10 +317,12 @@ impl AccountToken {
     /// Whether the token is invalid for a wider set of reasons than in
     /// [`is_expired`](Self::is_expired): it has expired, is a login from before the keys of single
     /// sign-on were replaced, or came from an identity provider that is now disabled or deleted.
+    /// An admin access token also ends with its client, and with its login or client secret.
     pub fn has_ended<O: ObjectView>(&self, objects: &O, now: Time) -> Result<bool, O::Error> {
         Ok(self.is_expired(now)
             || (self.purpose.is_login() && self.epoch != objects.login_epoch()?)
-            || self.has_lost_provider(objects, now)?)
+            || self.has_lost_provider(objects, now)?
+            || self.has_lost_access(objects, now)?)
     }
 
     /// Whether a session is over for good: it has exceeded its lifetime or belongs to an earlier
@@ -350,6 +365,7 @@ impl AccountToken {
             | TokenPurpose::DeviceLogin
             | TokenPurpose::SecondFactor(_)
             | TokenPurpose::RememberedDevice
+            | TokenPurpose::AdminAccess
             | TokenPurpose::ProviderSecret => Time::NEVER,
             TokenPurpose::Session => last.after(self.idle_max_ms.unwrap_or(Self::IDLE_MAX_MS)),
             // The device has not fetched its tokens yet, and must do so before its code expires.
@@ -385,6 +401,7 @@ impl AccountToken {
             | TokenPurpose::ClientSecret
             | TokenPurpose::Grant
             | TokenPurpose::DeviceLogin
+            | TokenPurpose::AdminAccess
             | TokenPurpose::ProviderSecret => now.day(),
             TokenPurpose::Session
             | TokenPurpose::SecondFactor(_)

@@ -12,7 +12,9 @@ use crate::{
     authentication::{
         factor::{FirstPasskey, Import, NewSecondFactor, SecondFactorLogin},
         revocation::HolderRevocation,
-        token::{AccountToken, NewTokenSpec, TokenId, TokenPurpose, TokenSecretDigest},
+        token::{
+            AccountToken, NewAdminToken, NewTokenSpec, TokenId, TokenPurpose, TokenSecretDigest,
+        },
     },
     engine::{
         level::FeatureLevel,
@@ -262,6 +264,9 @@ pub enum Operation {
     /// Consumes a client assertion whose signature a server has verified. Only servers propose this
     /// operation; clients cannot.
     UseAssertion(Assertion),
+    /// Stores an access token for the admin API that a server has signed. Only servers propose this
+    /// operation; clients cannot.
+    IssueAdminToken(Box<NewAdminToken>),
     /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
     /// `version` field must be the version of the stored configuration, or 0 if there is none.
     ConfigureSso(Box<SsoConfiguration>),

@@ -367,6 +367,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
             | Step::Unlink { .. }
             | Step::Revoke(_) => Ok(false),
         },
+        Operation::IssueAdminToken(token) => has_any_token(view, [token.id]),
         Operation::AddFactors(factors) => {
             has_any_token(view, factors.iter().map(|factor| factor.id))
         }

@@ -354,6 +354,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 Ok(self.without_record(vec![StateChangeEvent::SweepCursorStored(*cursor)]))
             }
             Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
+            Operation::IssueAdminToken(token) => self.issue_admin_token(token),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
             Operation::ConfigureCertificates(certificates) => {
                 self.configure_certificates(certificates)
@@ -865,6 +866,7 @@ fn edit<V: StateView>(
     delegation::check_cycle(view, object, &edits)?;
     if let Some(before) = &former_service {
         client::check_change(view, Some(before), object)?;
+        crate::admin_api::check_address(view, before, object)?;
         keep_edited_app_closed(view, before, object)?;
     }
     check_former_subject(view, object, &edits)?;

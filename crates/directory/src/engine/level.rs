@@ -142,6 +142,9 @@ impl FeatureLevel {
     pub(crate) const COMMIT_KEEPS_ORIGINS: Self = Self(16);
     /// Requests can have idempotency keys.
     pub(crate) const IDEMPOTENCY_KEYS: Self = Self(16);
+    /// The admin API accepts access tokens, an admin's token creates credentials for service
+    /// accounts, and tokens record their creator.
+    pub(crate) const ADMIN_TOKENS: Self = Self(16);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(16);
 }
@@ -182,6 +185,7 @@ impl Operation {
                 .as_ref()
                 .is_some_and(|grant| grant.indexes_session),
             Self::Source(step) => step.ignores_attributes(),
+            Self::IssueAdminToken(_) => true,
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }
             | Self::Delete { .. }

@@ -5,9 +5,11 @@
 use std::borrow::Cow;
 
 use crate::{
+    apps::admin_api,
     engine::{
         command::ObjectSelector,
         execute::{ExecutionError, reject, reject_violation},
+        level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
     },
@@ -15,7 +17,7 @@ use crate::{
         edit::{AttributeEdit, EditAction},
         name::{GroupName, Username},
         object::{DirectoryObject, SchemaViolation},
-        schema::SchemaAttribute,
+        schema::{CALLS_API, SchemaAttribute},
         syntax::{AttributeSyntax, referenced},
         value::AttributeValue,
     },
@@ -43,6 +45,12 @@ pub(crate) fn resolve<'e, V: StateView>(
         };
         for value in values {
             if object.values(row.number).contains(value) {
+                continue;
+            }
+            if row.number == CALLS_API
+                && referenced(value) == Some(admin_api::ID)
+                && view.level()? >= FeatureLevel::ADMIN_TOKENS
+            {
                 continue;
             }
             let id = if row.syntax == AttributeSyntax::GroupReference {

@@ -9,10 +9,15 @@ use crate::{
     },
     engine::{
         execute::{ExecutionError, reject},
+        level::FeatureLevel,
         rejection::Rejection,
         view::ObjectView,
     },
-    model::{ChangeAuthor, Time, id::ObjectId},
+    model::{
+        ChangeAuthor, Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+    },
 };
 
 /// Checks that a client's token is still valid and allows this operation.
@@ -33,10 +38,15 @@ pub(super) fn check_token<O: ObjectView>(
         TokenPurpose::Program if token.lacks_required_mfa(objects)? => {
             reject(Rejection::SecondFactorNeeded { account: *account })
         }
-        TokenPurpose::Program => check_scope(&token, action),
+        TokenPurpose::Program => check_api_call(objects, &token, action),
+        TokenPurpose::AdminAccess => {
+            // The token has the login method of its session, and the console's rule applies to it.
+            check_session_mfa(objects, &token, action)?;
+            check_api_call(objects, &token, action)
+        }
         TokenPurpose::Session => {
             check_session_mfa(objects, &token, action)?;
-            // `check_scope` denies these actions to every token, so that the user has to enter the
+            // `check_scope` denies these actions to a session, so that the user has to enter the
             // password. For a user without one, a recent login takes its place.
             let creates_secret = matches!(
                 action,
@@ -58,6 +68,44 @@ pub(super) fn check_token<O: ObjectView>(
         | TokenPurpose::RememberedDevice
         | TokenPurpose::ProviderSecret => reject(Rejection::OutOfScope { needed: None }),
     }
+}
+
+/// Checks an operation with an API token or an admin access token.
+fn check_api_call<O: ObjectView>(
+    objects: &O,
+    token: &AccountToken,
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    if let Action::CreateToken(target, TokenPurpose::Program | TokenPurpose::ClientSecret) = action
+        && may_create_credential(objects, token, target)?
+    {
+        return require_scope(token, Some(TokenScope::Write));
+    }
+    check_scope(token, action)
+}
+
+/// Whether a token with the write scope may give `target` an API token or a client secret.
+fn may_create_credential<O: ObjectView>(
+    objects: &O,
+    token: &AccountToken,
+    target: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    if objects.level()? < FeatureLevel::ADMIN_TOKENS {
+        return Ok(false);
+    }
+    // A user's token would let its holder act in that user's name.
+    if target.kind != ObjectKind::Service {
+        return Ok(false);
+    }
+    // A credential of its own account or client would let the token renew itself.
+    let client = token.access.as_ref().map(|access| access.client);
+    if target.id == token.account || Some(target.id) == client {
+        return Ok(false);
+    }
+    if token.is_password_only() {
+        return Ok(false);
+    }
+    Ok(roles_of(objects, &token.account)?.contains(&Role::Operator))
 }
 
 /// Checks an operation in a session. A user who needs a second factor but logged in without one can
@@ -145,6 +193,7 @@ fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), Execut
             | TokenPurpose::DeviceLogin
             | TokenPurpose::SecondFactor(_)
             | TokenPurpose::RememberedDevice
+            | TokenPurpose::AdminAccess
             | TokenPurpose::ProviderSecret,
         ) => None,
         Action::Change(target, _, password)
@@ -163,6 +212,14 @@ fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), Execut
         | Action::Invite
         | Action::Operate => Some(TokenScope::Write),
     };
+    require_scope(token, needed)
+}
+
+/// Rejects a token without the `needed` scope, and every token if no scope is enough.
+fn require_scope<E>(
+    token: &AccountToken,
+    needed: Option<TokenScope>,
+) -> Result<(), ExecutionError<E>> {
     match needed {
         Some(needed) if token.scope >= needed => Ok(()),
         needed => reject(Rejection::OutOfScope { needed }),

@@ -351,8 +351,13 @@ fn is_for_no_token(operation: &Operation, account: usize) -> bool {
     {
         return *target == itself && *verifier != HashChange::Keep;
     }
-    // With a token, a client can create password reset links only for other accounts.
+    // With a token, a client can create password reset links only for other accounts. Only an admin
+    // can create API tokens, and only for a service account.
+    let is_admin = account == 1;
     if let Operation::CreateToken { account, token } = operation {
+        if is_admin && token.purpose == TokenPurpose::Program && *account == by_login("gitea") {
+            return false;
+        }
         return token.purpose != TokenPurpose::PasswordLink || *account == itself;
     }
     matches!(operation, Operation::Delete { target, .. } if *target == itself)

@@ -6,6 +6,7 @@
 //! tokens: no front end has the cluster secret or a signing key.
 
 mod access;
+mod admin_tokens;
 mod apis;
 mod appearance;
 mod apps;

@@ -1,7 +1,8 @@
 //! Authentication by access tokens. A token has 256 random bits, so nobody can guess it. The server
 //! compares tokens immediately, without the delays that protect passwords.
 //!
-//! These are the tokens that the directory stores, not the signed access tokens of single sign-on.
+//! These are the tokens that the directory stores. Among the signed access tokens of single
+//! sign-on, that is only those for the admin API.
 //!
 //! The use of a token is recorded at intervals: every few minutes in the audit log, and once a day
 //! in the replicated state. Requests do not wait for that.
@@ -77,6 +78,26 @@ impl Authenticator<'_> {
             return Err(factors.deny_without_mfa(caller, &account, LoginWay::Token, denial));
         }
         drop(view);
+        self.accept_token(caller, &token, &account)
+    }
+
+    /// Authenticates a client by an admin access token, using this server's state.
+    pub(crate) async fn authenticate_access_token(
+        self,
+        caller: &Caller,
+        presented: &PresentedToken,
+        text: &str,
+    ) -> Result<Authenticated, ServiceError> {
+        // The digest is compared first, so that a stranger cannot cause a signature check.
+        let purpose = TokenPurpose::AdminAccess;
+        let verified =
+            self.verify_token_and_account(&self.service.node.read()?, presented, purpose)?;
+        let Some((token, account)) = verified else {
+            return Err(self.reject_token(caller, presented).await);
+        };
+        if !self.service.sso().admits_admin_token(text).await? {
+            return Err(self.reject_token(caller, presented).await);
+        }
         self.accept_token(caller, &token, &account)
     }
 
@@ -198,7 +219,9 @@ pub(crate) fn claimed_account(
         LoginCredentials::Password { login_name, .. } => {
             find_by_username_or_alias(view, login_name)?.map(|account| account.id)
         }
-        LoginCredentials::Token { token, .. } => view.token(&token.id)?.map(|token| token.account),
+        LoginCredentials::Token { token, .. } | LoginCredentials::AccessToken { token, .. } => {
+            view.token(&token.id)?.map(|token| token.account)
+        }
         LoginCredentials::Verified { account, .. } => Some(*account),
     })
 }

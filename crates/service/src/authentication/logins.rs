@@ -23,7 +23,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use quorid_directory::{
     ClearTextPassword, ClientAddress, ObjectId, ObjectSelector, ObjectView as _, PasswordSource,
-    Principal, Revision, StateView as _, Username,
+    Principal, Revision, StateView as _, TokenPurpose, Username,
 };
 use quorid_runtime::{
     access::AccessDenied,
@@ -82,6 +82,9 @@ impl<'a> Authenticator<'a> {
                 LoginCredentials::Token { purpose, .. } => {
                     logins.token_accepted(caller, account, *purpose);
                 }
+                LoginCredentials::AccessToken { .. } => {
+                    logins.token_accepted(caller, account, TokenPurpose::AdminAccess);
+                }
                 LoginCredentials::Verified { .. } => {}
             }
         }
@@ -138,6 +141,9 @@ impl<'a> Authenticator<'a> {
                 } => {
                     self.authenticate_token(caller, login_name.as_ref(), token, *purpose)
                         .await?
+                }
+                LoginCredentials::AccessToken { token, text } => {
+                    Box::pin(self.authenticate_access_token(caller, token, text.expose())).await?
                 }
                 LoginCredentials::Verified {
                     account,

@@ -226,6 +226,7 @@ impl Audit<'_> {
                 line.actor_login_name = loggable_name(login_name.as_ref());
                 line.token = token.id.to_string();
             }
+            Some(LoginCredentials::AccessToken { token, .. }) => line.token = token.id.to_string(),
         }
         line
     }
@@ -551,6 +552,17 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
         ),
         Operation::EndStaleLogins { account } => ("end_logins", account_id_line(*account)),
         Operation::UseAssertion(assertion) => ("use_assertion", named(&assertion.id.to_string())),
+        Operation::IssueAdminToken(token) => (
+            "issue_admin_token",
+            AuditLine {
+                added: vec![
+                    format!("token {}", token.id),
+                    format!("scope {}", token.scope),
+                    format!("client {}", token.access.client),
+                ],
+                ..account_id_line(token.account)
+            },
+        ),
         Operation::ConfigureSso(sso) => ("configure_sso", named(&sso.issuer)),
         Operation::Source(step) => {
             let action = match **step {
@@ -664,6 +676,7 @@ fn token_creation_action(purpose: TokenPurpose) -> &'static str {
         | TokenPurpose::Session
         | TokenPurpose::SecondFactor(_)
         | TokenPurpose::RememberedDevice
+        | TokenPurpose::AdminAccess
         | TokenPurpose::ProviderSecret => "create_token",
         TokenPurpose::PasswordLink => "create_password_link",
         TokenPurpose::ClientSecret => "create_client_secret",

@@ -5,8 +5,9 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AccountToken, ApiAccess, GrantState, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind,
-    TokenEffect, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
+    AccessOrigin, AccountToken, AdminAccess, ApiAccess, Creator, GrantState, NewAdminToken,
+    NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind, TokenEffect, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, TokenSecretDigest,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -14,7 +15,9 @@ use quorid_storage::{
 
 use super::tokens_by_app;
 use crate::{
-    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct, stored_variants},
+    codec::{
+        ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct, stored_variants,
+    },
     field::{ensure_valid, inconsistent, missing, object_id},
     model::object,
     proto,
@@ -128,6 +131,9 @@ pub(crate) fn token_id(bytes: &[u8]) -> Result<TokenId, Fault> {
 fn decode(bytes: &[u8]) -> Result<AccountToken, Fault> {
     let token = AccountToken::load(proto::Token::decode(bytes).or_fault(READING)?)?;
     check_grant(token.purpose, token.grant.as_ref())?;
+    if token.purpose == TokenPurpose::AdminAccess && token.access.is_none() {
+        return Err(missing("token.access"));
+    }
     Ok(token)
 }
 
@@ -150,7 +156,7 @@ row_bytes! { AccountToken: |token| encode_as::<proto::Token>(token); }
 stored_struct! {
     AccountToken as Token {
         id, account, purpose, scope, label, digest, created, expires as expires_ms, used_at as used_ms, idle_max_ms,
-        grant, api, login, credential, epoch, is_trusted, provider,
+        grant, api, login, credential, epoch, is_trusted, provider, access, creator,
     }
 }
 
@@ -160,6 +166,33 @@ stored_struct! {
         changed_at as changed_ms, device, subject, additional_apis as further_apis, acr,
         is_transient, indexes_session,
     }
+}
+
+stored_struct! { AdminAccess as AdminAccess, required as "admin_access" { client, origin } }
+
+stored_oneof! {
+    AccessOrigin as admin_access::Origin, required as "admin_access.origin" {
+        Grant(id) => Grant(id),
+        Credential(id) => Credential(id),
+    }
+}
+
+stored_oneof! {
+    Creator as creator::Credential in Creator.credential, required as "creator" {
+        Certificate => Certificate(proto::Nothing {}),
+        Password => Password(proto::Nothing {}),
+        Session(id) => Session(id),
+        ApiToken(id) => ApiToken(id),
+        AccessToken { id, access } => AccessToken(proto::CreatorAccessToken { id, access }),
+    }
+}
+
+stored_struct! {
+    NewAdminToken as IssueAdminToken { id, digest, account, scope, expires as expires_ms, access }
+}
+
+stored! {
+    Box<NewAdminToken> as proto::IssueAdminToken: |token| NewAdminToken::store(token), |field| Ok(Self::new(load(field)?));
 }
 
 stored_struct! { ApiAccess as ApiAccess { api, scopes, is_optional } }
@@ -212,6 +245,7 @@ stored_variants! {
         RecoveryCode => SecondFactor(SecondFactorKind::RecoveryCode),
         RememberedDevice => RememberedDevice,
         ProviderSecret => ProviderSecret,
+        AdminAccess => AdminAccess,
     }
 }
 

@@ -150,6 +150,7 @@ stored_oneof! {
         EndStaleLogins { account } => EndStaleLogins(account),
         NoteSweep(cursor) => NoteSweep(cursor),
         UseAssertion(assertion) => UseAssertion(assertion),
+        IssueAdminToken(token) => IssueAdminToken(token),
         ConfigureSso(sso) => ConfigureSso(sso),
         ConfigureCertificates(all) => ConfigureCertificates(all),
         Source(step) => Source(step),

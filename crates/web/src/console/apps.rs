@@ -24,6 +24,7 @@ use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, AttributeValue, DirectoryObject, ObjectId, ObjectKind,
     ObjectSelector, Role, TokenPurpose,
     access::OpenTo,
+    admin_api,
     app::{App, Kind, Protocol, uses_saml},
     client::primary_id,
     is_api, is_app,
@@ -168,7 +169,11 @@ fn called_apis(
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
     let mut apis = Vec::new();
     for id in quorid_directory::called_apis(client) {
-        apis.extend(reader.find(&ObjectSelector::AccountId(id))?.filter(is_api));
+        if id == admin_api::ID {
+            apis.push(admin_api::service());
+        } else {
+            apis.extend(reader.find(&ObjectSelector::AccountId(id))?.filter(is_api));
+        }
     }
     Ok(apis)
 }
@@ -361,10 +366,13 @@ async fn access_tab(
 /// Creates the page section with the APIs that an M2M application calls.
 fn apis(reader: &Reader, machine: &DirectoryObject) -> Result<PageSection, ServiceError> {
     let rows = called_apis(reader, machine)?.into_iter().map(|api| {
-        vec![
-            HtmlTableCell::link(display_name(&api), path(&api.id)),
-            HtmlTableCell::text(api.text(API_ADDRESS)),
-        ]
+        // The admin API has no page.
+        let name = if api.id == admin_api::ID {
+            HtmlTableCell::text(display_name(&api))
+        } else {
+            HtmlTableCell::link(display_name(&api), path(&api.id))
+        };
+        vec![name, HtmlTableCell::text(api.text(API_ADDRESS))]
     });
     Ok(PageSection::new("APIs")
         .lead(

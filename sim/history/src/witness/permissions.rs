@@ -111,6 +111,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::EndStaleLogins { .. }
             | Asks::NoteSweep(_)
             | Asks::UseAssertion(_)
+            | Asks::IssueAdminToken(_)
             | Asks::ConfigureSso(_)
             | Asks::ConfigureCertificates(_)
             | Asks::ForgetBackchannelLogouts(_)

@@ -13,6 +13,7 @@ use crate::{
     shared::{
         app::secrets::{self, SecretRecord},
         context::Context,
+        creator,
         errors::{CommandFailure, CommandResult},
         terminal::escape,
     },
@@ -91,5 +92,7 @@ async fn revoke(app: &Account, id: &str, context: &Context) -> CommandResult {
     }
     let token = TokenName::Id(id.clone());
     context.client.revoke_tokens(&token, None).await?;
-    context.report("revoked", &id, format!("revoked {id}"))
+    context.report("revoked", &id, format!("revoked {id}"))?;
+    creator::list_created(&token, context).await;
+    Ok(())
 }

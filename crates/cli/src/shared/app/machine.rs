@@ -6,7 +6,7 @@ use quorid_admin::apps::{
     stored::{to_service, values},
 };
 use quorid_api::Account;
-use quorid_directory::app::App;
+use quorid_directory::{admin_api, app::App};
 use quorid_presets::{HIDDEN_SECRET, Snippet};
 
 use super::snippet::Issuer;
@@ -59,6 +59,7 @@ pub(crate) fn snippet(
     }
     let addresses = apis.iter().flat_map(|api| values(api, API_ADDRESS));
     let commands = addresses.map(|address| {
+        let address = admin_api::audience(&issuer.url, address);
         let resource = quoted(&format!("resource={address}"));
         let url = quoted(&issuer.token_url());
         escape(&format!("{curl} {url} {form} --data-urlencode {resource}")).into_owned()
@@ -74,6 +75,12 @@ pub(crate) fn snippet(
 fn membership_hints(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
     let join = |group: &str| format!("quorid group add {} {machine}", quoted(group));
     let name = &api.login_name;
+    if name == admin_api::NAME {
+        let command = join("GROUP");
+        return vec![format!(
+            "For a role in Quorid, with a group that has it: {command}"
+        )];
+    }
     let api_access = access.groups_of(&api.id).next();
     let api_access =
         api_access.map(|group| format!("To get any token for {name}: {}", join(&group.group_name)));

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::shared::{
     context::Context,
+    creator::CreatorRecord,
     errors::CommandResult,
     record::{day, prefixed, time, with_remark},
 };
@@ -20,6 +21,7 @@ pub(crate) struct SecretRecord {
     expire_time: String,
     /// Day on which the client secret was last used. Empty if it was never used.
     last_use_day: String,
+    creator: Option<CreatorRecord>,
 }
 
 impl From<Token> for SecretRecord {
@@ -30,6 +32,7 @@ impl From<Token> for SecretRecord {
             create_time: time(token.create_time),
             expire_time: time(token.expire_time),
             last_use_day: time(token.last_use_day),
+            creator: token.creator.map(CreatorRecord::from),
         }
     }
 }
@@ -44,7 +47,12 @@ impl SecretRecord {
             time => format!("last used {}", day(time)),
         };
         let created = day(&self.create_time);
-        format!("{name}, created {created}{expires}, {used}")
+        let creator = self
+            .creator
+            .as_ref()
+            .map(|creator| format!(" by {creator}"));
+        let creator = creator.unwrap_or_default();
+        format!("{name}, created {created}{creator}{expires}, {used}")
     }
 }
 

@@ -205,7 +205,9 @@ impl AppSettings {
             api: values(account, API_ADDRESS).concat(),
             grants: Grants::read(account, access),
             calls: call_names(account, apis),
-            resources: resources.cloned().collect(),
+            resources: resources
+                .map(|address| quorid_directory::admin_api::audience(issuer, address))
+                .collect(),
             has_key: App::parse(&to_service(account)).has_key,
             has_workload: !values(account, WORKLOAD).is_empty(),
             snippet,

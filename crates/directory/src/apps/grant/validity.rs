@@ -5,6 +5,7 @@ use super::OauthAppGrant;
 use crate::{
     apps::{
         access::{self, Admission, Applicant, Refusal, Target},
+        admin_api::find_api,
         api::ApiAccess,
         claim::changeable_subject,
         client::Flow,
@@ -207,7 +208,7 @@ impl<'a> RequiredAccess<'a> {
         let Some(api_access) = self.api else {
             return Ok(Ok((admission, until)));
         };
-        let Some(api) = view.object(&api_access.api)? else {
+        let Some(api) = find_api(view, &api_access.api)? else {
             // A deleted API is denied like one that the app may not call.
             return Ok(Err(Refusal::NotCalled));
         };

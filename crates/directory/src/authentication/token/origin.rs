@@ -4,7 +4,7 @@
 //! (`SAFE_DEFAULTS`) began to record this, so older tokens have `is_trusted: None` until they are
 //! upgraded. A *grant* is the token of a user's login to an app.
 
-use super::{AccountToken, TokenPurpose};
+use super::{AccountToken, Creator, TokenPurpose};
 use crate::{
     authentication::factor::{LoginRequirement, has_second_factor},
     engine::{
@@ -107,13 +107,20 @@ impl AccountToken {
     }
 }
 
-/// Sets [`AccountToken::is_trusted`] and [`AccountToken::provider`] of a new token.
+/// Sets [`AccountToken::is_trusted`], [`AccountToken::provider`] and [`AccountToken::creator`] of a
+/// new token.
 pub(super) fn record_origin<V: StateView>(
     view: &V,
     principal: &Principal,
     account: &DirectoryObject,
     token: &mut AccountToken,
 ) -> Result<(), V::Error> {
+    if matches!(
+        token.purpose,
+        TokenPurpose::Program | TokenPurpose::ClientSecret
+    ) {
+        token.creator = Creator::from_principal(view, principal)?;
+    }
     // API tokens and grants inherit the provider of the token with which their own user has
     // requested them, usually a session. A new session names its provider as its author.
     let is_own = principal.account() == Some(account.id);

@@ -282,6 +282,7 @@ fn replaced_tokens<E>(
         TokenPurpose::Program
         | TokenPurpose::ClientSecret
         | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::AdminAccess
         | TokenPurpose::ProviderSecret => {
             check_limit(DirectoryLimit::Tokens, others.len() + 1)?;
         }
@@ -382,8 +383,9 @@ pub(crate) fn find_tokens<V: StateView>(
     }
 }
 
-/// Whether a client revokes the grant, session or link with which it has authenticated. That needs
-/// no permissions, and works after a time-out too, so that the session's apps are notified.
+/// Whether a client revokes the grant, session, link or admin access token with which it has
+/// authenticated. That needs no permissions, and works after a time-out too, so that the session's
+/// apps are notified.
 pub(crate) fn revokes_itself(
     level: FeatureLevel,
     principal: &Principal,
@@ -396,6 +398,7 @@ pub(crate) fn revokes_itself(
     // `selected` comes from `find_tokens`, which lists a session before its grants.
     match selected {
         [token] if token.purpose == TokenPurpose::Grant => token.id == *id,
+        [token] if token.purpose == TokenPurpose::AdminAccess => token.id == *id,
         [token] if token.purpose == TokenPurpose::PasswordLink => {
             level >= FeatureLevel::SAFE_DEFAULTS && *selector == TokenSelector::Id(*id)
         }
@@ -463,6 +466,7 @@ fn is_recorded(token: &AccountToken) -> bool {
         TokenPurpose::Session
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
+        | TokenPurpose::AdminAccess
         | TokenPurpose::RememberedDevice => false,
     }
 }

@@ -165,6 +165,8 @@ impl Operation {
             Operation::RedeemGrant { grant } => hash.tag(30).bytes(grant.as_bytes()),
             Operation::ReleaseGrant { grant } => hash.tag(31).bytes(grant.as_bytes()),
             Operation::EndStaleLogins { account } => hash.tag(32).bytes(account.as_bytes()),
+            // The digest covers all claims of the token.
+            Operation::IssueAdminToken(token) => hash.tag(70).bytes(token.digest.as_bytes()),
             Operation::UseAssertion(assertion) => hash
                 .tag(33)
                 .bytes(assertion.id.as_bytes())
@@ -394,6 +396,7 @@ impl RequestFieldHasher {
             TokenPurpose::SecondFactor(_) => 7,
             TokenPurpose::RememberedDevice => 8,
             TokenPurpose::ProviderSecret => 9,
+            TokenPurpose::AdminAccess => 10,
         });
         self.text(scope.as_str()).text(label.as_str());
         self.optional_number(*lifetime_ms);

@@ -198,6 +198,9 @@ fn embedded_key_type(blob: &[u8]) -> Option<&[u8]> {
 pub(super) fn reference(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
     check_length(text, AttributeSyntax::Reference.bytes_max())?;
+    if text == crate::admin_api::NAME {
+        return Ok(crate::admin_api::ID.to_string());
+    }
     match (text.parse::<ObjectId>(), Username::parse(text)) {
         (Ok(id), _) => Ok(id.to_string()),
         (Err(_), Ok(name)) => Ok(name.as_str().to_owned()),

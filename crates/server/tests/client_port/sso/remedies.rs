@@ -8,7 +8,7 @@ use quorid_api::proto::{
     factors_client::FactorsClient, providers_client::ProvidersClient, revoke_tokens_request,
     sso_client::SsoClient, tokens_client::TokensClient,
 };
-use quorid_directory::{Credential, Fate, PresentedToken, Remedy};
+use quorid_directory::{Credential, Fate, PresentedToken, Remedy, admin_api};
 use serde_json::{Value, json};
 
 use super::{
@@ -120,8 +120,10 @@ impl Holder {
         }
         assert_page(end, 200, "Log out");
         site.set("gitea", "redirect_uri", testbed::CALLBACK).await;
-        let online = site.tokens(&site.gitea, &mut browser, &[]).await;
-        let scope = [("scope", "openid offline_access")];
+        site.set("gitea", "calls_api", admin_api::NAME).await;
+        let scope = [("scope", "openid admin:read")];
+        let online = site.tokens(&site.gitea, &mut browser, &scope).await;
+        let scope = [("scope", "openid offline_access admin:read")];
         let offline = site.tokens(&site.gitea, &mut browser, &scope).await;
         site.set("gitea", "redirect_uri", forward_auth::CALLBACK)
             .await;
@@ -161,10 +163,13 @@ impl Holder {
         let http = site.http();
         self.browser.http = http.clone();
         self.visitor.browser.http = http.clone();
+        let name = self.name.clone();
         let refreshes = async |tokens: &Value| {
             let works = site.gitea.refresh(http, &tokens["refresh_token"]).await.0 == 200;
             let reads = http.user_info(&tokens["access_token"]).await.0 == 200;
             assert_eq!(reads, works, "the access token follows its login");
+            let is_admitted = calls_admin_api(site, &name, &tokens["access_token"]).await;
+            assert_eq!(is_admitted, works, "so does its use at the admin API");
             works
         };
         Some(match credential {
@@ -398,6 +403,19 @@ fn token_request(name: &str, scope: &str) -> CreateTokenRequest {
         scope: scope.to_owned(),
         ..CreateTokenRequest::default()
     }
+}
+
+/// Whether the admin API accepts an access token.
+async fn calls_admin_api(site: &Site, name: &str, token: &Value) -> bool {
+    let mut request = tonic::Request::new(GetAccountRequest {
+        name: resource(name),
+        ..GetAccountRequest::default()
+    });
+    let bearer = format!("Bearer {}", token.as_str().expect("a token"));
+    let bearer = bearer.parse().expect("ASCII");
+    request.metadata_mut().insert("authorization", bearer);
+    let mut accounts = accounts(&site.servers[0].connect_without_certificate().await);
+    accounts.get_account(request).await.is_ok()
 }
 
 async fn admin_token(site: &Site, name: &str, scope: &str) -> String {

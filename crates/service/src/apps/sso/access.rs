@@ -12,19 +12,21 @@ use quorid_directory::{
     API_ADDRESS, AccountToken, DirectoryObject, GROUP_FILTER, LoginMethod, MAPPED_CLAIM, ObjectId,
     ObjectView as _, Time,
     access::{self, Refusal, Target},
+    admin_api,
     client::Flow,
     exchangeable_scopes,
 };
 use quorid_oidc::{
     Actor, ApiClaims, Authentication, OauthAccessTokenClaims, OauthScope, OauthScopeSet,
-    OidcUserClaims, TokenOrigin,
+    OidcIssuerUrl, OidcUserClaims, TokenOrigin,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use serde_json::{Map, Value};
 
 use super::{
-    ActiveGrant, AuthenticatedClient, Sso,
+    ActiveGrant, AuthenticatedClient, Issuer, Sso,
+    admin_tokens::has_admin_audience,
     apis::{ApiCall, ScopedApi},
     keycloak,
     profile::Profile,
@@ -231,6 +233,7 @@ impl Access {
     pub(super) fn protocol_claims(
         &self,
         view: &ReadView,
+        issuer: &OidcIssuerUrl,
         client: &AuthenticatedClient,
     ) -> Result<OauthAccessTokenClaims, Fault> {
         Ok(OauthAccessTokenClaims {
@@ -241,7 +244,7 @@ impl Access {
             session_id: self.session.clone(),
             origin: self.origin.clone(),
             api: self.api.as_ref().map(|scoped| ApiClaims {
-                audience: scoped.api.text(API_ADDRESS).to_owned(),
+                audience: admin_api::audience(issuer.as_str(), scoped.api.text(API_ADDRESS)),
                 scopes: scoped.scopes.clone(),
                 revision: client.revision.0,
                 actor: self.actor.clone(),
@@ -262,6 +265,7 @@ impl Sso<'_> {
     /// actor or its API is no longer allowed.
     pub(super) async fn current_access(
         self,
+        issuer: &Issuer,
         claims: &OauthAccessTokenClaims,
     ) -> Result<Option<Access>, ServiceError> {
         let Some(mut access) = self.access_by_origin(claims).await? else {
@@ -278,7 +282,13 @@ impl Sso<'_> {
             };
             access.actors.insert(0, actor);
         }
-        let Some(api) = view.holder_of(API_ADDRESS, &api_claims.audience)? else {
+        let api = if has_admin_audience(issuer, claims) {
+            let stored = self.stored_admin_token(view, claims)?;
+            stored.map(|_| admin_api::service())
+        } else {
+            view.holder_of(API_ADDRESS, &api_claims.audience)?
+        };
+        let Some(api) = api else {
             return Ok(None);
         };
         // An API can choose the username or the email address as its `sub`. If that value or that

@@ -10,8 +10,9 @@
 
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
-    ObjectId, ObjectSelector, ObjectView as _, Time, Username,
+    ObjectId, ObjectSelector, Time, Username,
     access::{self, Refusal, Target},
+    admin_api::{self, find_api},
     called_apis,
     client::{Flow, has_keycloak_format},
     is_api,
@@ -20,10 +21,7 @@ use quorid_oidc::{ApiRequest, AuthorizationRequest, ChosenApi, OauthAuthorizatio
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{
-    GrantError, Sso, SsoApp, access::find_account, apps::to_sso_app, keycloak::ScopeRequest,
-    profile::Profile,
-};
+use super::{GrantError, Sso, SsoApp, apps::to_sso_app, keycloak::ScopeRequest, profile::Profile};
 use crate::ServiceError;
 
 /// An API with some of its scopes: those requested or, after `grant_scopes`, those granted.
@@ -133,6 +131,14 @@ impl Sso<'_> {
         };
         let has_target = matches!(&request.targets, Ok(targets) if !targets.is_empty());
         let is_requested = has_target || !chosen.scopes.is_empty();
+        // An ordinary login must not hand out the user's roles.
+        if chosen.api.id == admin_api::ID && !is_requested {
+            return if has_identity {
+                Ok(None)
+            } else {
+                Err(GrantError::NoKnownScope)
+            };
+        }
         Ok(Some(ChosenApi {
             id: chosen.api.id.to_string(),
             // If the API was chosen only because it is the app's only one, a user without access to
@@ -201,7 +207,11 @@ impl Sso<'_> {
         let Some(chosen) = chosen else {
             return Ok(Ok(None));
         };
-        let granted = match find_account(view, &chosen.id)? {
+        let api = chosen
+            .id
+            .parse()
+            .map_or(Ok(None), |id| find_api(view, &id))?;
+        let granted = match api {
             Some(api) => {
                 let requested = ScopedApi::new(api, chosen.scopes.clone()).or_all_scopes();
                 self.grant_scopes(view, call, requested)?
@@ -242,7 +252,7 @@ impl Sso<'_> {
 
     /// Returns the name of an API or an app for display; `None` if it was deleted.
     pub fn api_name(self, id: &ObjectId) -> Result<Option<String>, ServiceError> {
-        let api = self.service.node.read()?.object(id)?;
+        let api = find_api(&self.service.node.read()?, id)?;
         Ok(api.map(|api| to_sso_app(api).registration.name))
     }
 }
@@ -263,7 +273,7 @@ pub(super) fn choose_api(
     let mut candidates: Vec<_> = named.into_iter().collect();
     if candidates.is_empty() {
         for id in called_apis(client) {
-            candidates.extend(view.object(&id)?.filter(is_api));
+            candidates.extend(find_api(view, &id)?.filter(is_api));
         }
     }
     let scopes = known_scopes(request, &candidates)?;
@@ -324,9 +334,15 @@ fn named_apis(
     let mut apis: Vec<DirectoryObject> = Vec::new();
     for target in targets {
         // A target is the URL of an API, or else the username of its service account.
-        let api = match view.holder_of(API_ADDRESS, target)? {
+        let by_url = if admin_api::is_audience(view, target)? {
+            Some(admin_api::service())
+        } else {
+            view.holder_of(API_ADDRESS, target)?
+        };
+        let api = match by_url {
             Some(api) => Some(api),
             None if !calls_apis => continue,
+            None if target == admin_api::NAME => Some(admin_api::service()),
             None => match Username::parse(target) {
                 Ok(name) => view.find(&ObjectSelector::Username(name))?.ok(),
                 Err(_) => None,

@@ -18,8 +18,8 @@ use std::sync::Arc;
 use quorid_directory::{
     AccountToken, ApiAccess, DirectoryObject, InvalidGrant, NewTokenSpec, OauthAppGrant, ObjectId,
     ObjectSelector, ObjectView as _, Operation, Principal, RequestId, StateView as _, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecret, ValidGrant, access::Refusal, check_grant,
-    client::Flow, lifetime,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecret, ValidGrant, access::Refusal,
+    admin_api::find_api, check_grant, client::Flow, lifetime,
 };
 use quorid_oidc::{
     ApiRequest, OauthGrantToRedeem, OauthScopeSet, OauthTokenResponse, OidcUserClaims,
@@ -143,7 +143,7 @@ impl Sso<'_> {
             }
         };
         if let Some(access) = chosen
-            && let Some(api) = view.object(&access.api)?
+            && let Some(api) = find_api(&view, &access.api)?
         {
             client.check_proof_for(&api)?;
         }
@@ -190,7 +190,7 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let mut apis = Vec::new();
         for access in api.iter().chain(&grant.additional_apis) {
-            apis.extend(view.object(&access.api)?);
+            apis.extend(find_api(&view, &access.api)?);
         }
         // The lifetime depends on the settings of the app and of all APIs of the grant.
         let services: Vec<_> = apis.iter().chain([&*app.account]).collect();
@@ -246,7 +246,7 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let is_narrowed = narrowed.is_some();
         let scopes = narrowed.unwrap_or_else(|| allowed.scopes.clone());
-        let granted = match view.object(&allowed.api)? {
+        let granted = match find_api(&view, &allowed.api)? {
             Some(api) => {
                 let call = ApiCall {
                     client: &active.app,

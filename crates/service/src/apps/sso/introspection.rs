@@ -35,7 +35,7 @@ impl Sso<'_> {
         let Ok(mut claims) = self.verify_access_token(issuer, token_text) else {
             return Ok(Err(GrantRefusal::Invalid));
         };
-        let Some(access) = self.current_access(&claims).await? else {
+        let Some(access) = self.current_access(issuer, &claims).await? else {
             return Ok(Err(GrantRefusal::Ended));
         };
         let keycloak_claims = claims.keycloak.as_ref();

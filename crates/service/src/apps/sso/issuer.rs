@@ -213,7 +213,7 @@ impl Sso<'_> {
     }
 
     /// Treats the local issuer as current. The caller must have passed a read barrier.
-    fn issuer_behind_barrier(self) -> Result<CurrentIssuer, ServiceError> {
+    pub(super) fn issuer_behind_barrier(self) -> Result<CurrentIssuer, ServiceError> {
         match self.availability()? {
             SsoAvailability::Ready(issuer) => Ok(CurrentIssuer(issuer)),
             SsoAvailability::Off | SsoAvailability::SecretMissing => Err(ServiceError::KeysPending),

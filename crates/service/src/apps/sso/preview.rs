@@ -187,7 +187,7 @@ fn preview_access(
         });
     }
     let (mut access_token, _memberships_end) = access.embedded_account_claims();
-    access_token.extend(access.protocol_claims(view, client)?.claims(issuer));
+    access_token.extend(access.protocol_claims(view, issuer, client)?.claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
     let is_user = access.profile.account().id != access.app.id;
     let id_token = (is_user && access.scopes.contains(OauthScope::Openid)).then(|| {

@@ -6,13 +6,14 @@
 
 use quorid_directory::{
     AccountToken, InvalidGrant, ObjectView as _, Operation, Principal, Rejection, TokenId,
-    TokenSelector,
+    TokenPurpose, TokenSelector,
 };
 use quorid_oidc::{OauthAccessTokenClaims, TokenOrigin};
 use quorid_runtime::access::AccessDenied;
 
 use super::{
-    CurrentIssuer, GrantError, GrantRefusal, SamlLogout, Sso, SsoApp, refresh_text::RefreshToken,
+    CurrentIssuer, GrantError, GrantRefusal, SamlLogout, Sso, SsoApp,
+    admin_tokens::has_admin_audience, refresh_text::RefreshToken,
 };
 use crate::{Caller, ServiceError};
 
@@ -97,7 +98,7 @@ impl Sso<'_> {
     }
 
     /// Ends the grant of an app's access token or refresh token. Succeeds for an unknown token too
-    /// (RFC 7009), but not for one of another client, or one that has no grant of its own.
+    /// (RFC 7009), but not for one of another client, or one that has no record of its own.
     pub async fn revoke(
         self,
         caller: &Caller,
@@ -108,6 +109,9 @@ impl Sso<'_> {
         let refresh = RefreshToken::parse(issuer, text).map(|token| token.presented);
         let id = match (refresh, self.verify_access_token(issuer, text)) {
             (Some(token), _) => Some(token.id),
+            (None, Ok(claims)) if is_machine_admin_token(issuer, &claims) => {
+                return self.revoke_admin_token(caller, app, &claims).await;
+            }
             (None, Ok(claims)) => own_grant_id(&claims)?,
             (None, Err(_)) => None,
         };
@@ -129,6 +133,27 @@ impl Sso<'_> {
             return Err(GrantError::OtherClient);
         }
         Ok(self.release_grant(caller, &active.token).await?)
+    }
+
+    /// Revokes the admin access token of an M2M app. Succeeds if it has ended already.
+    async fn revoke_admin_token(
+        self,
+        caller: &Caller,
+        app: &SsoApp,
+        claims: &OauthAccessTokenClaims,
+    ) -> Result<(), GrantError> {
+        let Ok(id) = claims.id.parse() else {
+            return Ok(());
+        };
+        // Also revoke a token that is denied now, because a later change could make it valid again.
+        let stored = self.service.node.read()?.token(&id)?;
+        let Some(token) = stored.filter(|token| token.purpose == TokenPurpose::AdminAccess) else {
+            return Ok(());
+        };
+        if token.account != app.id {
+            return Err(GrantError::OtherClient);
+        }
+        Ok(self.end_login(caller, &token).await?)
     }
 
     /// Revokes a grant at the request of its app. Succeeds if the grant has ended already.
@@ -177,6 +202,11 @@ impl Sso<'_> {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Whether this is the admin access token of an M2M app. That of a user is revoked with its grant.
+fn is_machine_admin_token(issuer: &CurrentIssuer, claims: &OauthAccessTokenClaims) -> bool {
+    matches!(claims.origin, TokenOrigin::Credential(_)) && has_admin_audience(issuer, claims)
 }
 
 /// The id of the grant that revoking an access token ends; `None` if the id is malformed. Fails for

@@ -5,8 +5,8 @@ use std::{collections::HashMap, sync::Arc};
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use quorid_directory::{
-    LoginMethod, ObjectId, SecondFactorKind, Time, client::Flow, client::has_keycloak_format,
-    lifetime,
+    LoginMethod, ObjectId, SecondFactorKind, Time, access::Refusal, client::Flow,
+    client::has_keycloak_format, lifetime,
 };
 use quorid_oidc::{
     Authentication, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
@@ -18,6 +18,7 @@ use sha2::{Digest as _, Sha256};
 use super::{
     ActiveGrant, AuthenticatedClient, CurrentIssuer, GrantError, Sso, SsoApp,
     access::Access,
+    admin_tokens::has_admin_audience,
     apis::ScopedApi,
     apps::{signing_algorithm, to_sso_app},
     levels, refresh_text,
@@ -179,12 +180,16 @@ impl Sso<'_> {
         let (mut payload, groups_until) = access.embedded_account_claims();
         let Time(access_until_ms) = access.earliest_expiry().min(groups_until);
         let claims = OauthAccessTokenClaims {
-            id: self.new_token_id(),
+            id: self.new_access_token_id(access),
             issued_at_ms: now_ms,
             expires_at_ms: access_until_ms.min(now_ms + lifetime_ms),
-            ..access.protocol_claims(&view, client)?
+            ..access.protocol_claims(&view, &issuer.url, client)?
         };
         drop(view);
+        // A registered API may have got this address before it became that of the admin API.
+        if has_admin_audience(issuer, &claims) && !access.is_admin() {
+            return Err(GrantError::Api(Refusal::ApiDisabled));
+        }
         payload.extend(claims.claims(&issuer.url));
         let key = issuer.signing_key(signing_algorithm(access.audience()));
         let token = self
@@ -192,8 +197,12 @@ impl Sso<'_> {
             .signer
             .sign_token(caller.source(), key, claims.header_type(), payload.into())
             .await?;
+        let token = SecretFromOauthClient::new(token);
+        if access.is_admin() {
+            Box::pin(self.store_admin_token(caller, access, &claims, token.expose())).await?;
+        }
         let response = OauthTokenResponse {
-            access_token: SecretFromOauthClient::new(token),
+            access_token: token,
             token_type: claims.token_type(),
             // Some clients take 0 for a token that never expires.
             expires_in_s: (claims.expires_at_ms.saturating_sub(now_ms) / 1_000).max(1),

@@ -140,7 +140,7 @@ fn attempt(caller: &Caller, way: LoginWay, failure: Option<LoginFailure>) -> Att
 /// The sign-in method for this kind of token; `None` if using it is not a login.
 fn login_method(purpose: TokenPurpose) -> Option<LoginWay> {
     match purpose {
-        TokenPurpose::Program => Some(LoginWay::Token),
+        TokenPurpose::Program | TokenPurpose::AdminAccess => Some(LoginWay::Token),
         TokenPurpose::ClientSecret => Some(LoginWay::ClientSecret),
         TokenPurpose::Session
         | TokenPurpose::PasswordLink

@@ -56,9 +56,7 @@ pub(super) async fn section(
     let apis = called_apis(reader, service)?;
     if !apis.is_empty() && !is_api_only {
         let no_api = ("", "not specified in the request");
-        let api_choices = apis
-            .iter()
-            .map(|api| (api.text(API_ADDRESS), display_name(api)));
+        let api_choices = apis.iter().map(|api| (resource(api), display_name(api)));
         let choices = std::iter::once(no_api).chain(api_choices);
         fields.push(field("resource", "API").with_choices(choices));
     }
@@ -156,4 +154,13 @@ fn table(claims: &Map<String, Value>) -> HtmlTable {
         ]
     });
     HtmlTable::new(&["Claim", "Value"], "", rows)
+}
+
+/// The value of `resource` that selects an API. The admin API has its name there.
+fn resource(api: &DirectoryObject) -> &str {
+    if api.id == quorid_directory::admin_api::ID {
+        api.username()
+    } else {
+        api.text(API_ADDRESS)
+    }
 }

@@ -272,6 +272,7 @@ fn describe_object_change(
             | TokenPurpose::RememberedDevice
             | TokenPurpose::Session
             | TokenPurpose::Grant
+            | TokenPurpose::AdminAccess
             | TokenPurpose::DeviceLogin => {
                 format!("Token {} {done}: {}", token.id, token.label.as_str())
             }

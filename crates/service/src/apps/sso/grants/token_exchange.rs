@@ -37,7 +37,7 @@ impl Sso<'_> {
             .verify_access_token(issuer, subject_token)
             .map_err(|_| refused(GrantRefusal::Invalid))?;
         // `subject` is the access that the subject token gives now, which may be less than it says.
-        let Some(subject) = self.current_access(&subject_claims).await? else {
+        let Some(subject) = self.current_access(issuer, &subject_claims).await? else {
             return Err(refused(GrantRefusal::Ended));
         };
         // Only the token's audience may exchange it.

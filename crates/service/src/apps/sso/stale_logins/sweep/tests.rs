@@ -162,6 +162,8 @@ fn grant(number: u64) -> AccountToken {
         epoch: Revision(0),
         is_trusted: None,
         provider: None,
+        access: None,
+        creator: None,
     }
 }
 
