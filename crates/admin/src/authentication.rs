@@ -3,5 +3,7 @@
 mod factor_calls;
 mod import_calls;
 mod login_calls;
+pub mod policy;
+mod policy_calls;
 pub mod requirement;
 mod token_calls;

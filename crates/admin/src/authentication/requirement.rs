@@ -61,7 +61,7 @@ pub struct Impact {
 
 impl Impact {
     /// Reads from the directory whom a requirement affects.
-    pub async fn read(
+    async fn read(
         client: &Client,
         requirement: LoginRequirement,
         scope: &Scope,
@@ -242,7 +242,7 @@ impl Warnings {
 }
 
 /// Message for a directory in which login requirements cannot be met.
-pub const WITHOUT_SSO: &str =
+pub(super) const WITHOUT_SSO: &str =
     "single sign-on is not set up, so no one can set up MFA or open an app";
 
 /// Returns the direct members that a group has after a change of its members.

@@ -1,16 +1,13 @@
 //! `quorid mfa require` and `quorid mfa waive`: set and remove login requirements.
 
 use clap::{ArgGroup, Args};
-use quorid_admin::{
-    apps::stored::to_service,
-    authentication::requirement::{Impact, Scope, WITHOUT_SSO},
-    model::names::Names,
-};
 use quorid_api::{
-    AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
-    UpdateAccount, UpdateGroup,
+    Client, Error, Reason,
+    proto::{
+        Policy, PolicyChange, PolicyImpact, RemovePolicyRequest, SetPolicyRequest,
+        policy::{Requirement, Scope},
+    },
 };
-use quorid_directory::{DirectorySetting, LoginRequirement, is_api, is_app};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
@@ -56,223 +53,158 @@ pub(crate) struct RequireLoginArgs {
     yes: bool,
 }
 
+impl RequirementOptions {
+    fn policy(&self) -> Policy {
+        let requirement = if self.fresh_login {
+            Requirement::Reauthentication
+        } else {
+            Requirement::Mfa
+        };
+        let (scope, name) = match (&self.group, &self.app) {
+            (Some(group), _) => (Scope::Group, group.as_str()),
+            (None, Some(app)) => (Scope::App, app.as_str()),
+            (None, None) if self.everybody => (Scope::Everybody, ""),
+            (None, None) => (Scope::Roles, ""),
+        };
+        Policy {
+            requirement: requirement.into(),
+            scope: scope.into(),
+            name: name.to_owned(),
+        }
+    }
+}
+
 pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> CommandResult {
     let client = &context.client;
     let dry_run = args.requirement.dry_run;
-    if client.sso().await?.issuer.is_empty() {
-        return Err(
-            CommandFailure::usage(WITHOUT_SSO).hint("quorid sso init https://id.example.org")
-        );
+    let requested = args.requirement.policy();
+    let request = |dry_run| SetPolicyRequest {
+        requirement: requested.requirement,
+        scope: requested.scope,
+        name: requested.name.clone(),
+        dry_run,
+        request_id: String::new(),
+    };
+    let PolicyChange {
+        policy,
+        changed,
+        impact,
+    } = client.set_policy(request(true)).await.map_err(failure)?;
+    let policy = policy.unwrap_or_default();
+    let impact = impact.unwrap_or_default();
+    if !context.out.is_json() && !impact.users.is_empty() {
+        context.out.line(users_table(&impact))?;
     }
-    let stored = StoredLoginRequirement::read(&args.requirement, client).await?;
-    let affected = Impact::read(client, stored.requirement, &stored.scope()).await?;
-    if !context.out.is_json() && !affected.users.is_empty() {
-        context.out.line(users_table(&affected))?;
+    let listed = impact.users.len() as u64;
+    if listed < impact.user_count {
+        let count = impact.user_count;
+        let note = format!("only the first {listed} of {count} affected users are listed");
+        context.out.note(&note);
     }
-    context.out.warn_all(affected.warnings());
-    if !stored.is_set {
-        let needs_confirmation = !dry_run && !args.yes && !affected.users.is_empty();
-        if needs_confirmation {
-            let question = format!("Require {}?", stored.description());
+    context.out.warn_all(impact.warnings);
+    if changed && !dry_run {
+        if !args.yes && impact.user_count > 0 {
+            let question = format!("Require {}?", description(&policy));
             let refusal =
                 "nothing was changed: the requirement affects users, so it needs confirmation";
             confirm(question, refusal).await?;
         }
-        stored.change(true, &context.client(dry_run)).await?;
+        client.set_policy(request(false)).await.map_err(failure)?;
     }
-    let mut json = stored.json(true, dry_run, client);
-    json["persons"] = json!(affected.users);
-    json["tokens_needed"] = affected.need_tokens().into();
-    let done = match (stored.is_set, dry_run) {
-        (true, _) => "already required:",
-        (false, true) => "would require",
-        (false, false) => "required",
+    let mut json = to_json(&policy, changed, dry_run, client);
+    json["required"] = true.into();
+    json["persons"] = impact
+        .users
+        .iter()
+        .map(|user| json!({"login_name": user.login_name, "has_second_factor": user.has_mfa}))
+        .collect();
+    json["tokens_needed"] = impact.tokens_needed.into();
+    let done = match (changed, dry_run) {
+        (false, _) => "already required:",
+        (true, true) => "would require",
+        (true, false) => "required",
     };
-    let text = format!("{done} {}", escape(&stored.description()));
+    let text = format!("{done} {}", escape(&description(&policy)));
     context.out.result(&json, text)
 }
 
 pub(super) async fn waive(args: RequirementOptions, context: &Context) -> CommandResult {
-    let stored = StoredLoginRequirement::read(&args, &context.client).await?;
-    if stored.is_set {
-        stored.change(false, &context.client(args.dry_run)).await?;
-    }
-    let json = stored.json(false, args.dry_run, &context.client);
-    let done = match (stored.is_set, args.dry_run) {
+    let client = &context.client;
+    let requested = args.policy();
+    let request = RemovePolicyRequest {
+        requirement: requested.requirement,
+        scope: requested.scope,
+        name: requested.name,
+        dry_run: args.dry_run,
+        request_id: String::new(),
+    };
+    let removed = client.remove_policy(request).await.map_err(failure)?;
+    let policy = removed.policy.unwrap_or_default();
+    let mut json = to_json(&policy, removed.changed, args.dry_run, client);
+    json["required"] = false.into();
+    let done = match (removed.changed, args.dry_run) {
         (false, _) => "not required:",
         (true, true) => "would waive",
         (true, false) => "waived",
     };
-    let text = format!("{done} {}", escape(&stored.description()));
+    let text = format!("{done} {}", escape(&description(&policy)));
     context.out.result(&json, text)
 }
 
-/// Whether a cluster setting that is a flag is on.
-async fn is_enabled(setting: DirectorySetting, client: &Client) -> CommandResult<bool> {
-    let name = setting.as_str();
-    let settings = client.settings().await?;
-    Ok(settings
-        .iter()
-        .any(|stored| stored.name == name && stored.value != 0))
+/// Reports missing single sign-on, and an account that is not an app, as usage errors.
+fn failure(error: Error) -> CommandFailure {
+    let Error::Rejected(rejected) = &error else {
+        return error.into();
+    };
+    let hint = if rejected.reason == Reason::InvalidSetting {
+        "quorid sso init https://id.example.org"
+    } else if rejected.reason == Reason::InvalidValue {
+        "quorid app list"
+    } else {
+        return error.into();
+    };
+    CommandFailure::usage(rejected.message.clone()).hint(hint)
 }
 
-fn users_table(affected: &Impact) -> String {
+fn users_table(impact: &PolicyImpact) -> String {
     let mut table = TextTable::new(&["affected user", "has MFA"]);
-    for user in &affected.users {
-        table.row([&*user.login_name, yes_or_no(user.has_second_factor)]);
+    for user in &impact.users {
+        table.row([&*user.login_name, yes_or_no(user.has_mfa)]);
     }
     table.to_string()
 }
 
-/// Group, app or setting of the directory that stores a requirement for logins.
-enum LoginRequirementHolder {
-    /// The group with this name stores the requirement in an attribute.
-    Group(String),
-    /// The app with this username stores the requirement in an attribute.
-    App(String),
-    /// This setting of the directory stores the requirement for all users with a role.
-    Roles(DirectorySetting),
-    /// This setting of the directory stores the requirement for all users.
-    Everybody(DirectorySetting),
+/// Describes a policy, as in `MFA for the group staff`.
+fn description(policy: &Policy) -> String {
+    let what = match policy.requirement() {
+        Requirement::Mfa | Requirement::Unspecified => "MFA",
+        Requirement::Reauthentication => "re-authentication",
+    };
+    let name = &policy.name;
+    match policy.scope() {
+        Scope::Group => format!("{what} for the group {name}"),
+        Scope::App => format!("{what} for the app {name}"),
+        Scope::Roles => format!("{what} for all users with a role"),
+        Scope::Everybody | Scope::Unspecified => format!("{what} for all users"),
+    }
 }
 
-/// A requirement for logins as the directory stores it before the command's change.
-struct StoredLoginRequirement {
-    requirement: LoginRequirement,
-    holder: LoginRequirementHolder,
-    is_set: bool,
-    /// The names that the built-in attributes have in this directory.
-    names: Names,
-}
-
-impl StoredLoginRequirement {
-    async fn read(options: &RequirementOptions, client: &Client) -> CommandResult<Self> {
-        let requirement = if options.fresh_login {
-            LoginRequirement::FreshLogin
-        } else {
-            LoginRequirement::SecondFactor
-        };
-        let names = Names::read(client, Read::Linearizable).await?;
-        let (holder, is_set) = if let Some(name) = &options.group {
-            let name = GroupName::meant_by(name);
-            let group = client.get_group(&name, Read::Linearizable).await?;
-            let is_set = names.is_set(&group.attributes, requirement.attribute());
-            (LoginRequirementHolder::Group(group.group_name), is_set)
-        } else if let Some(name) = &options.app {
-            let app = AccountName::meant_by(name);
-            let mut app = client.get_account(&app, Read::Linearizable).await?;
-            names.normalize(&mut app.attributes);
-            let service = to_service(&app);
-            // An API can require MFA, but not re-authentication.
-            let applies = is_app(&service) || (is_api(&service) && !options.fresh_login);
-            if !applies {
-                let why = format!("`{name}` is not an app, because it has no redirect URI");
-                return Err(CommandFailure::usage(why).hint("quorid app list"));
-            }
-            let is_set = requirement.is_set_by(&service);
-            (LoginRequirementHolder::App(app.login_name), is_set)
-        } else if options.everybody
-            // Only MFA has such a setting, but clap rejects --everybody with --reauthenticate.
-            && let Some(setting) = requirement.setting_for_everybody()
-        {
-            let is_set = is_enabled(setting, client).await?;
-            (LoginRequirementHolder::Everybody(setting), is_set)
-        } else {
-            // --roles is the only option left.
-            let setting = requirement.setting_for_roles();
-            let is_set = is_enabled(setting, client).await?;
-            (LoginRequirementHolder::Roles(setting), is_set)
-        };
-        Ok(Self {
-            requirement,
-            holder,
-            is_set,
-            names,
-        })
-    }
-
-    fn scope(&self) -> Scope {
-        match &self.holder {
-            LoginRequirementHolder::Group(name) => {
-                let name = GroupName::Name(name.clone());
-                Scope::Group(Some(name), MemberChanges::default())
-            }
-            LoginRequirementHolder::App(name) => Scope::App(AccountName::Login(name.clone())),
-            LoginRequirementHolder::Roles(_) => Scope::Roles,
-            LoginRequirementHolder::Everybody(_) => Scope::Everybody,
-        }
-    }
-
-    /// Sets the requirement if `is_required`, or else removes it.
-    async fn change(&self, is_required: bool, client: &Client) -> Result<(), Error> {
-        let attribute = self.names.by_number(self.requirement.attribute());
-        let edits = vec![if is_required {
-            AttributeEdit::replace(attribute, ["true".to_owned()])
-        } else {
-            AttributeEdit::clear(attribute)
-        }];
-        match &self.holder {
-            LoginRequirementHolder::Group(name) => {
-                let change = UpdateGroup {
-                    group: GroupName::Name(name.clone()),
-                    etag: None,
-                    edits,
-                    request_id: None,
-                };
-                client.update_group(change).await.map(drop)
-            }
-            LoginRequirementHolder::App(name) => {
-                let unchanged = UpdateAccount::of(AccountName::Login(name.clone()));
-                let change = UpdateAccount { edits, ..unchanged };
-                client.update_account(change).await.map(drop)
-            }
-            LoginRequirementHolder::Roles(setting) | LoginRequirementHolder::Everybody(setting) => {
-                // Settings have no server-side dry run.
-                if client.is_dry_run() {
-                    return Ok(());
-                }
-                let change = SettingChange {
-                    name: setting.as_str().to_owned(),
-                    value: Some(is_required.into()),
-                };
-                client.change_settings(vec![change], None).await.map(drop)
-            }
-        }
-    }
-
-    /// Describes the requirement, as in `MFA for the group staff`.
-    fn description(&self) -> String {
-        let what = match self.requirement {
-            LoginRequirement::SecondFactor => "MFA",
-            LoginRequirement::FreshLogin => "re-authentication",
-        };
-        match &self.holder {
-            LoginRequirementHolder::Group(name) => format!("{what} for the group {name}"),
-            LoginRequirementHolder::App(name) => format!("{what} for the app {name}"),
-            LoginRequirementHolder::Roles(_) => format!("{what} for all users with a role"),
-            LoginRequirementHolder::Everybody(_) => format!("{what} for all users"),
-        }
-    }
-
-    /// JSON output after the requirement was set or removed.
-    fn json(&self, is_required: bool, dry_run: bool, client: &Client) -> Value {
-        let (kind, name) = match &self.holder {
-            LoginRequirementHolder::Group(name) => ("group", name.as_str()),
-            LoginRequirementHolder::App(name) => ("app", name.as_str()),
-            LoginRequirementHolder::Roles(_) => ("roles", ""),
-            LoginRequirementHolder::Everybody(_) => ("everybody", ""),
-        };
-        json!({
-            "requirement": match self.requirement {
-                LoginRequirement::SecondFactor => "second_factor",
-                LoginRequirement::FreshLogin => "fresh_login",
-            },
-            "of": kind,
-            "name": name,
-            "required": is_required,
-            "changed": is_required != self.is_set,
-            "dry_run": dry_run,
-            "revision": client.session_revision(),
-        })
-    }
+/// The JSON output that setting and removing a policy have in common.
+fn to_json(policy: &Policy, changed: bool, dry_run: bool, client: &Client) -> Value {
+    json!({
+        "requirement": match policy.requirement() {
+            Requirement::Mfa | Requirement::Unspecified => "second_factor",
+            Requirement::Reauthentication => "fresh_login",
+        },
+        "of": match policy.scope() {
+            Scope::Group => "group",
+            Scope::App => "app",
+            Scope::Roles => "roles",
+            Scope::Everybody | Scope::Unspecified => "everybody",
+        },
+        "name": policy.name,
+        "changed": changed,
+        "dry_run": dry_run,
+        "revision": client.session_revision(),
+    })
 }

@@ -1,17 +1,13 @@
 //! The page *Authentication policies*: the groups, apps and roles that require MFA or
 //! re-authentication. Before a requirement is set, the page shows whom it affects.
-//!
-//! A *requirement* is one such policy. For everybody and for roles, it is a directory setting; for
-//! a group or an app, it is a flag on that object.
 
 use http::StatusCode;
-use quorid_admin::authentication::requirement::{AffectedUser, Impact};
-use quorid_directory::{
-    AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginRequirement, ObjectKind,
-    ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter, SettingChange, access::OpenTo,
-    has_second_factor, is_app,
+use quorid_admin::authentication::{
+    policy::{Policy, PolicyError, Scope},
+    requirement::{AffectedUser, Impact},
 };
-use quorid_service::{Fault, Reader, ServiceError};
+use quorid_directory::{LoginRequirement, REAL_NAME, has_second_factor};
+use quorid_service::{Reader, ServiceError};
 
 use crate::{
     console::{
@@ -21,7 +17,6 @@ use crate::{
             lists::{PAGE, scan},
             subject::{find_account, find_group, path},
         },
-        permissions,
         visit::Visit,
     },
     html::{
@@ -41,112 +36,64 @@ const OBJECTS_MAX: usize = 60;
 const COUNTED_MAX: usize = 1_000;
 const WITHOUT_SSO: &str = "Users cannot set up MFA until single sign-on is set up.";
 
-/// The users to whom a requirement applies.
-enum Scope {
-    Everybody,
-    Roles,
-    Group(DirectoryObject),
-    App(DirectoryObject),
-}
-
-/// Why a requirement cannot be set for a scope.
+/// Why the fields of a form describe no policy.
 #[derive(Debug, thiserror::Error)]
-enum ScopeError {
-    #[error("Re-authentication can be required only for roles, a group or an app.")]
-    NotForEverybody,
+enum FormError {
     #[error("No app has the client ID \"{0}\".")]
     UnknownApp(String),
     #[error("There is no group named \"{0}\".")]
     UnknownGroup(String),
-    #[error("{}", WITHOUT_SSO)]
-    WithoutSso,
+    #[error("{}", problem::sentence(&.0.to_string()))]
+    Invalid(PolicyError),
 }
 
-impl Scope {
-    /// Reads the fields `scope` and `name`. An unknown scope means a group. The inner error is for
-    /// the visitor, and the outer one is a failed read.
-    fn parse(
-        reader: &Reader,
-        values: &FormValues,
-    ) -> Result<Result<Self, ScopeError>, ServiceError> {
-        let name = values.get("name").trim();
-        Ok(match values.get("scope") {
-            "everybody" if requirement(values).setting_for_everybody().is_none() => {
-                Err(ScopeError::NotForEverybody)
-            }
-            "everybody" => Ok(Self::Everybody),
-            "roles" => Ok(Self::Roles),
-            "app" => {
-                let app = find_account(reader, name)?.filter(is_app).map(Self::App);
-                app.ok_or_else(|| ScopeError::UnknownApp(name.to_owned()))
-            }
-            _ => {
-                let group = find_group(reader, name)?.map(Self::Group);
-                group.ok_or_else(|| ScopeError::UnknownGroup(name.to_owned()))
-            }
-        })
-    }
-
-    /// The fields from which [`parse`](Self::parse) and [`requirement`] read this scope and a
-    /// requirement.
-    fn fields(&self, requirement: LoginRequirement) -> Vec<(&'static str, String)> {
-        let (scope, name) = match self {
-            Self::Everybody => ("everybody", ""),
-            Self::Roles => ("roles", ""),
-            Self::Group(group) => ("group", group.name()),
-            Self::App(app) => ("app", app.name()),
-        };
-        let fields = [
-            ("needs", field_value(requirement)),
-            ("scope", scope),
-            ("name", name),
-        ];
-        fields.map(|(name, value)| (name, value.to_owned())).into()
-    }
-
-    fn description(&self) -> String {
-        match self {
-            Self::Everybody => "everybody".to_owned(),
-            Self::Roles => "everybody with a role".to_owned(),
-            Self::Group(group) => format!("the members of {}", group.name()),
-            Self::App(app) => format!("logins to {}", app.name()),
+/// Reads the fields `needs`, `scope` and `name`. An unknown scope means a group. The inner error is
+/// for the visitor, and the outer one is a failed read.
+fn parse(reader: &Reader, values: &FormValues) -> Result<Result<Policy, FormError>, ServiceError> {
+    let name = values.get("name").trim();
+    let scope = match values.get("scope") {
+        "everybody" => Ok(Scope::Everybody),
+        "roles" => Ok(Scope::Roles),
+        "app" => {
+            let app = find_account(reader, name)?.map(Scope::App);
+            app.ok_or_else(|| FormError::UnknownApp(name.to_owned()))
         }
-    }
-
-    /// The setting that stores a requirement. `None` for groups and apps, which store it
-    /// themselves.
-    fn setting(&self, requirement: LoginRequirement) -> Option<DirectorySetting> {
-        match self {
-            Self::Everybody => requirement.setting_for_everybody(),
-            Self::Roles => Some(requirement.setting_for_roles()),
-            Self::Group(_) | Self::App(_) => None,
+        _ => {
+            let group = find_group(reader, name)?.map(Scope::Group);
+            group.ok_or_else(|| FormError::UnknownGroup(name.to_owned()))
         }
-    }
-
-    /// Creates the filter for the users in this scope.
-    async fn filter(&self, reader: &Reader) -> Result<SearchFilter, ServiceError> {
-        Ok(match self {
-            Self::Everybody => SearchFilter::Kinds(ObjectKind::USERS),
-            Self::Roles => members_of(&permissions::groups(reader, &Role::ALL).await?),
-            Self::Group(group) => members_of(std::slice::from_ref(group)),
-            Self::App(app) => match reader.open_to(app).await? {
-                OpenTo::Everybody => SearchFilter::Kinds(ObjectKind::USERS),
-                OpenTo::Groups(groups) => members_of(&groups),
-            },
-        })
-    }
+    };
+    Ok(scope.and_then(|scope| {
+        let requirement = requirement(values);
+        let policy = Policy { requirement, scope };
+        policy.validate().map_err(FormError::Invalid)?;
+        Ok(policy)
+    }))
 }
 
-/// Creates the filter for the users in any of these groups.
-pub(crate) fn members_of(groups: &[DirectoryObject]) -> SearchFilter {
-    let each = groups.iter().map(|group| SearchFilter::MemberOf {
-        group: group.id,
-        at_any_depth: true,
-    });
-    SearchFilter::And(vec![
-        SearchFilter::Kinds(ObjectKind::USERS),
-        SearchFilter::Or(each.collect()),
-    ])
+/// The fields from which [`parse`] reads this policy.
+fn fields(policy: &Policy) -> Vec<(&'static str, String)> {
+    let (scope, name) = match &policy.scope {
+        Scope::Everybody => ("everybody", ""),
+        Scope::Roles => ("roles", ""),
+        Scope::Group(group) => ("group", group.name()),
+        Scope::App(app) => ("app", app.name()),
+    };
+    let fields = [
+        ("needs", field_value(policy.requirement)),
+        ("scope", scope),
+        ("name", name),
+    ];
+    fields.map(|(name, value)| (name, value.to_owned())).into()
+}
+
+fn description(scope: &Scope) -> String {
+    match scope {
+        Scope::Everybody => "everybody".to_owned(),
+        Scope::Roles => "everybody with a role".to_owned(),
+        Scope::Group(group) => format!("the members of {}", group.name()),
+        Scope::App(app) => format!("logins to {}", app.name()),
+    }
 }
 
 /// Value of the field `needs`.
@@ -174,19 +121,19 @@ fn requirement(values: &FormValues) -> LoginRequirement {
 /// Shows the requirements that are set. With a scope in the query, shows whom a new one would
 /// affect.
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let reader = visit.reader().await?;
     if visit.query.find("scope").is_none() {
-        return list(visit, &reader).await;
+        return list(visit).await;
     }
-    match Scope::parse(&reader, &visit.query)? {
-        Ok(scope) => preview(&reader, &scope, requirement(&visit.query)).await,
-        Err(why) => Ok(list(visit, &reader)
+    let reader = visit.reader().await?;
+    match parse(&reader, &visit.query)? {
+        Ok(policy) => preview(&reader, &policy).await,
+        Err(why) => Ok(list(visit)
             .await?
             .error(StatusCode::NOT_FOUND, why.to_string())),
     }
 }
 
-async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
+async fn list(visit: &Visit) -> Result<Page, ServiceError> {
     let mut page = Page::new("Authentication policies").lead(
         "Users who have a passkey or an authenticator app are always asked to use it. These policies require users \
          to set up MFA, or to log in again before they open an app.",
@@ -194,35 +141,8 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }
-    let settings = visit
-        .service()
-        .cluster()
-        .settings(&visit.caller)
-        .await?
-        .value;
-    let mut rows = Vec::new();
-    for requirement in LoginRequirement::ALL {
-        // First the requirements that are directory settings, where 0 means off.
-        for scope in [Scope::Everybody, Scope::Roles] {
-            let Some(setting) = scope.setting(requirement) else {
-                continue;
-            };
-            let mut enabled = settings.iter().filter(|entry| entry.value != 0);
-            if enabled.any(|entry| entry.setting == setting) {
-                rows.push(row(&scope, requirement));
-            }
-        }
-        // Then the groups and apps that have the requirement's flag.
-        let is_set = SearchFilter::equal(requirement.attribute(), true_value());
-        for object in reader.all(is_set, OBJECTS_MAX).await? {
-            let scope = if object.kind == ObjectKind::Group {
-                Scope::Group(object)
-            } else {
-                Scope::App(object)
-            };
-            rows.push(row(&scope, requirement));
-        }
-    }
+    let policies = Policy::list(visit.service(), &visit.caller, OBJECTS_MAX).await?;
+    let rows = policies.iter().map(row);
     let empty = "There are no policies: users without MFA can log in with a password alone.";
     let table = HtmlTable::new(&["For", "Required", "Action"], empty, rows);
     page = page.table(table);
@@ -235,11 +155,8 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
     }))
 }
 
-fn true_value() -> AttributeValue {
-    AttributeValue::Text("true".to_owned())
-}
-
-fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
+fn row(policy: &Policy) -> Vec<HtmlTableCell> {
+    let scope = &policy.scope;
     let to = match scope {
         Scope::Everybody => Url::Accounts,
         Scope::Roles => Url::Roles,
@@ -247,11 +164,11 @@ fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
         Scope::App(app) => apps::path(&app.id),
     };
     let mut remove = ButtonForm::new(Url::Requirements, "Remove")
-        .about(format!("the policy for {}", scope.description()));
-    remove.hidden = scope.fields(requirement);
+        .about(format!("the policy for {}", description(scope)));
+    remove.hidden = fields(policy);
     vec![
-        HtmlTableCell::link(scope.description(), to),
-        HtmlTableCell::text(label(requirement)),
+        HtmlTableCell::link(description(scope), to),
+        HtmlTableCell::text(label(policy.requirement)),
         HtmlTableCell::button(Some(remove.hidden("waive", "yes"))),
     ]
 }
@@ -278,20 +195,11 @@ fn form(values: &FormValues) -> PageForm {
 
 /// Creates the page that lists the users whom a new requirement would affect, with the button that
 /// sets it.
-async fn preview(
-    reader: &Reader,
-    scope: &Scope,
-    requirement: LoginRequirement,
-) -> Result<Page, ServiceError> {
-    let is_for_app = matches!(scope, Scope::App(_));
-    let mut filter = vec![scope.filter(reader).await?];
-    // Users who have MFA are already asked for it at every app, so they are not affected.
-    if is_for_app && requirement == LoginRequirement::SecondFactor {
-        filter.push(SearchFilter::Not(Box::new(SearchFilter::Present {
-            attribute: SECOND_FACTORS,
-        })));
-    }
-    let found = scan::by_filter(reader, SearchFilter::And(filter), COUNTED_MAX).await?;
+async fn preview(reader: &Reader, policy: &Policy) -> Result<Page, ServiceError> {
+    let requirement = policy.requirement;
+    let is_for_app = policy.is_for_app();
+    let filter = policy.affected_users(reader).await?;
+    let found = scan::by_filter(reader, filter, COUNTED_MAX).await?;
     // Users may be missing if the scan has stopped early or has reached the maximum.
     let is_partial = found.is_unfinished || found.objects.len() == COUNTED_MAX;
     let format_count = |count: usize| {
@@ -310,7 +218,7 @@ async fn preview(
         .fact("Affected users", format_count(users.len()))
         .fact("Without MFA", format_count(without_mfa))
         .form(PageForm {
-            hidden: scope.fields(requirement),
+            hidden: fields(policy),
             ..PageForm::new(Url::Requirements, "Require it")
         });
     if !is_partial {
@@ -349,7 +257,7 @@ async fn preview(
     let title = format!(
         "Require {} for {}?",
         label(requirement),
-        scope.description()
+        description(&policy.scope)
     );
     Ok(Page::new(title)
         .link("Cancel", Url::Requirements)
@@ -359,38 +267,18 @@ async fn preview(
 
 /// Sets a requirement, or removes it if the form has the field `waive`.
 pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
-    let requirement = requirement(&visit.form);
     let is_required = visit.form.find("waive").is_none();
-    let reader = visit.reader().await?;
-    let scope = match Scope::parse(&reader, &visit.form)? {
-        // Users could not meet a new requirement without single sign-on. Removing one always works.
-        Ok(_) if is_required && !visit.has_sso()? => Err(ScopeError::WithoutSso),
-        parsed => parsed,
-    };
-    let scope = match scope {
-        Ok(scope) => scope,
-        Err(why) => {
-            let page = list(visit, &reader).await?;
-            return Ok(page.invalid_input(why.to_string()).into());
+    let parsed = parse(&visit.reader().await?, &visit.form)?;
+    let why = match parsed {
+        Ok(policy) => {
+            let changed = policy.change(visit.service(), &visit.caller, is_required, None);
+            match changed.await {
+                Ok(_) => return Ok(Reply::To(Url::Requirements.done("saved"))),
+                Err(PolicyError::Failed(error)) => return Err(error),
+                Err(why) => FormError::Invalid(why),
+            }
         }
+        Err(why) => why,
     };
-    drop(reader);
-    // One branch always applies: `Scope::parse` returns `Everybody` only if it has a setting.
-    if let Some(setting) = scope.setting(requirement) {
-        let change = SettingChange::new(setting, Some(is_required.into()));
-        let change = change.map_err(|why| Fault::new("setting a requirement", why))?;
-        let cluster = visit.service().cluster();
-        cluster
-            .change_settings(&visit.caller, vec![change], None)
-            .await?;
-    } else if let Scope::Group(object) | Scope::App(object) = scope {
-        let target = ObjectSelector::from_id(object.kind, object.id);
-        let action = if is_required {
-            EditAction::Replace(vec![true_value()])
-        } else {
-            EditAction::Clear
-        };
-        visit.edit(target, requirement.attribute(), action).await?;
-    }
-    Ok(Reply::To(Url::Requirements.done("saved")))
+    Ok(list(visit).await?.invalid_input(why.to_string()).into())
 }
