@@ -6,4 +6,6 @@ mod login_calls;
 pub mod policy;
 mod policy_calls;
 pub mod requirement;
+mod secret_calls;
+mod session_calls;
 mod token_calls;

@@ -39,7 +39,10 @@ pub(crate) use self::{
     pages::page_size,
     schema::{attribute_row, definition},
     sso::{claims_preview, preview_request, sso_change, sso_configuration},
-    tokens::{listed_purpose, new_password_link, new_token, password_link, revoked_tokens, token},
+    tokens::{
+        listed_purpose, new_client_secret, new_password_link, new_token, password_link,
+        revoked_tokens, session, token,
+    },
 };
 use crate::status::RequestError;
 

@@ -360,6 +360,11 @@ pub fn to_status(error: ServiceError) -> Status {
             info(Code::ResourceExhausted, Reason::InsufficientStorage)
                 .with("servers", shortage.servers())
         }
+        ServiceError::AlreadyCreated { token } => {
+            info(Code::InvalidArgument, Reason::RequestReused)
+                .with("already_created", true)
+                .with_optional("token_id", *token)
+        }
         ServiceError::SourceUnavailable => info(Code::Unavailable, Reason::SourceUnavailable),
         ServiceError::KeysPending => info(Code::Unavailable, Reason::SecretMissing),
         ServiceError::SecretMissing => info(Code::FailedPrecondition, Reason::SecretMissing),

@@ -57,6 +57,8 @@ reasons! {
     DeletedNotFound = "DELETED_NOT_FOUND",
     /// No token has the requested id.
     TokenNotFound = "TOKEN_NOT_FOUND",
+    /// The user has no invitation.
+    InvitationNotFound = "INVITATION_NOT_FOUND",
     /// The username to free is not reserved.
     NotReserved = "NOT_RESERVED",
     /// The history has no change with the requested revision.
@@ -105,7 +107,8 @@ reasons! {
     /// The request id is too old, so the server cannot determine whether the request was already
     /// executed.
     RequestExpired = "REQUEST_EXPIRED",
-    /// The request id was already used for a different change.
+    /// The request id was already used for a different change, or for creating a secret that cannot
+    /// be shown again.
     RequestReused = "REQUEST_REUSED",
     /// The request id begins with a revision that the directory has not reached, for example after
     /// a restore from a backup.

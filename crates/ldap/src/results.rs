@@ -119,6 +119,7 @@ impl From<ServiceError> for LdapError {
             ServiceError::Membership(_)
             | ServiceError::ChangesGone { .. }
             | ServiceError::SecretMissing
+            | ServiceError::AlreadyCreated { .. }
             | ServiceError::KeysPending
             | ServiceError::NoChange { .. } => LdapResultCode::UnwillingToPerform,
             ServiceError::Password(PasswordHashingError::Fault(_)) | ServiceError::Fault(_) => {
@@ -184,6 +185,7 @@ fn policy_error(error: &ServiceError) -> Option<PolicyError> {
         | ServiceError::Membership(_)
         | ServiceError::ChangesGone { .. }
         | ServiceError::SecretMissing
+        | ServiceError::AlreadyCreated { .. }
         | ServiceError::KeysPending
         | ServiceError::NoChange { .. }
         | ServiceError::SourceUnavailable

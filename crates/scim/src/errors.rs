@@ -218,6 +218,7 @@ impl From<ServiceError> for ScimError {
             ServiceError::Membership(_)
             | ServiceError::ChangesGone { .. }
             | ServiceError::SecretMissing
+            | ServiceError::AlreadyCreated { .. }
             | ServiceError::KeysPending
             | ServiceError::NoChange { .. } => Self::new(StatusCode::BAD_REQUEST, detail),
             ServiceError::Password(PasswordHashingError::Fault(_)) | ServiceError::Fault(_) => {

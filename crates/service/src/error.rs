@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorid_directory::{Rejection, Revision};
+use quorid_directory::{Rejection, Revision, TokenId};
 use quorid_node::{BackupError, DiskShortage, MembershipError, ServerUnavailable};
 use quorid_passwords::PasswordHashingError;
 use quorid_runtime::{access::AccessDenied, admission::Overloaded};
@@ -81,6 +81,15 @@ pub enum ServiceError {
     NoChange {
         /// Revision whose change the client requested.
         revision: Revision,
+    },
+    /// A request that creates a token is a retry, and does not have the first attempt's secret.
+    #[error(
+        "an earlier attempt of this request has succeeded, and its secret cannot be shown again; \
+         nothing more was created: if the secret is lost, revoke it and send a new request"
+    )]
+    AlreadyCreated {
+        /// The token of the first attempt, if the history still has its creation.
+        token: Option<TokenId>,
     },
     /// A backup must have the cluster secret, and no server that answers has it.
     #[error("{}", BackupError::SecretMissing)]

@@ -65,7 +65,7 @@ pub use self::{
             AllLogins, HourlyLogins, Interface, LoginCounts, LoginEntry, LoginFailure, LoginWay,
             Logins, RecentLogins,
         },
-        sessions::{BrowserSessionTimeLimits, SessionUser, Sessions},
+        sessions::{ActiveLogin, BrowserSessionTimeLimits, SessionUser, Sessions},
         tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithUsername, Tokens},
     },
     cluster::{

@@ -1,13 +1,22 @@
 //! gRPC service `quorid.v1.AccountInvitations`: invites users by email.
 
-use quorid_api::proto::{
-    self, CancelInvitationsRequest, InvitationResult, InvitationResults, ListInvitationsRequest,
-    ListInvitationsResponse, SendInvitationsRequest,
+use quorid_api::{
+    Reason,
+    proto::{
+        self, CancelInvitationsRequest, CancelUserInvitationRequest, GetUserInvitationRequest,
+        InvitationResult, InvitationResults, InviteUserRequest, ListInvitationsRequest,
+        ListInvitationsResponse, SendInvitationsRequest,
+    },
 };
-use quorid_directory::{AccountInvitation, InvitationStage, ObjectSelector};
-use quorid_service::{InvitationList, InvitationOutcome, InvitationQuery, Issuer, ShownInvitation};
+use quorid_directory::{AccountInvitation, InvitationObstacle, InvitationStage, ObjectSelector};
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{
+    AtRevision, InvitationList, InvitationOutcome, InvitationQuery, Issuer, ServiceError,
+    ShownInvitation,
+};
 
 use crate::{
+    Error, ErrorKind,
     call::{Call, CallResult},
     convert,
     convert::{pages, timestamp},
@@ -69,6 +78,76 @@ impl Call<'_> {
         let issuer = self.frontend.issuer();
         Ok(listed.await?.map(|listed| list(listed, issuer.as_deref())))
     }
+
+    pub(crate) async fn invite_user(
+        self,
+        request: InviteUserRequest,
+    ) -> CallResult<InvitationResult> {
+        let sent = self.send_invitations(SendInvitationsRequest {
+            accounts: vec![request.user],
+            again: request.resend,
+            request_id: request.request_id,
+        });
+        only_result(sent.await?)
+    }
+
+    pub(crate) async fn cancel_user_invitation(
+        self,
+        request: CancelUserInvitationRequest,
+    ) -> CallResult<()> {
+        let cancelled = self.cancel_invitations(CancelInvitationsRequest {
+            accounts: vec![request.user],
+            request_id: request.request_id,
+        });
+        Ok(only_result(cancelled.await?)?.map(drop))
+    }
+
+    pub(crate) async fn get_user_invitation(
+        self,
+        request: GetUserInvitationRequest,
+    ) -> CallResult<proto::AccountInvitation> {
+        let listed = self.list_invitations(ListInvitationsRequest {
+            accounts: vec![request.user],
+            read: request.read,
+            ..ListInvitationsRequest::default()
+        });
+        let AtRevision {
+            mut value,
+            revision,
+        } = listed.await?;
+        let Some(value) = value.invitations.pop() else {
+            let kind = ErrorKind::NotFound(Reason::InvitationNotFound);
+            return Err(Error::new(kind, "there is no invitation for this user").into());
+        };
+        Ok(AtRevision { value, revision })
+    }
+}
+
+/// Takes the result of a request for one user. Skipping the user is an error, unless there was
+/// nothing to do.
+fn only_result(results: AtRevision<InvitationResults>) -> CallResult<InvitationResult> {
+    let only = results.map(|mut all| all.results.pop().unwrap_or_default());
+    let result = &only.value;
+    let mut obstacles = InvitationObstacle::ALL.into_iter();
+    let kind = match obstacles.find(|obstacle| obstacle.as_str() == result.skipped) {
+        None | Some(InvitationObstacle::AlreadyInvited | InvitationObstacle::NotInvited) => {
+            return Ok(only);
+        }
+        Some(InvitationObstacle::NotPermitted) => {
+            let what = "managing this user's invitation";
+            return Err(ServiceError::from(AccessDenied::AdminNeeded { what }).into());
+        }
+        Some(InvitationObstacle::NotFound | InvitationObstacle::NotPerson) => {
+            ErrorKind::NotFound(Reason::AccountNotFound)
+        }
+        Some(
+            InvitationObstacle::CanLogIn
+            | InvitationObstacle::Inactive
+            | InvitationObstacle::NoAddress,
+        ) => ErrorKind::Refused(Reason::InvalidValue),
+    };
+    let message = format!("`{}`: {}", result.login_name, result.message);
+    Err(Error::new(kind, message).into())
 }
 
 fn accounts(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {

@@ -1,8 +1,8 @@
 //! gRPC service `quorid.v1.Imports`: credentials from another identity server.
 
 use quorid_api::proto::{
-    self, ImportClientSecretRequest, ImportCredentialsRequest, ImportedCredentials,
-    import_credentials_request::Person,
+    self, ImportClientSecretRequest, ImportCredentialsRequest, ImportUserCredentialsRequest,
+    ImportedCredentials, import_credentials_request::Person,
 };
 use quorid_directory::TokenLabel;
 use quorid_factors::{ImportedPasskey, TotpSeed};
@@ -45,28 +45,31 @@ impl Call<'_> {
         Ok(imported.map(|shown| convert::account(&shown)))
     }
 
+    pub(crate) async fn import_user_credentials(
+        self,
+        request: ImportUserCredentialsRequest,
+    ) -> CallResult<()> {
+        let imported = self.import_credentials(ImportCredentialsRequest {
+            person: Some(Person::Account(request.user)),
+            credentials: request.credentials,
+            request_id: request.request_id,
+        });
+        Ok(imported.await?.map(drop))
+    }
+
     pub(crate) async fn import_client_secret(
         self,
         request: ImportClientSecretRequest,
     ) -> CallResult<()> {
         let secret = Zeroizing::new(request.secret);
-        let app = convert::account_name(&request.account)?;
-        let label = TokenLabel::parse(&request.label)
-            .map_err(|why| RequestError::Message(format!("label: {why}")))?;
-        let lifetime_ms =
-            (request.lifetime_s > 0).then(|| request.lifetime_s.saturating_mul(1_000));
-        Ok(self
+        let new =
+            convert::new_client_secret(&request.account, &request.label, None, request.lifetime_s)?;
+        let stored = self
             .service
             .factors()
-            .import_client_secret(
-                self.caller,
-                &app,
-                &secret,
-                label,
-                lifetime_ms,
-                request.allow_short,
-            )
-            .await?)
+            .import_client_secret(self.caller, new, &secret, request.allow_short)
+            .await?;
+        Ok(stored.map(drop))
     }
 }
 

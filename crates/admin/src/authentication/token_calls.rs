@@ -1,9 +1,10 @@
-//! gRPC service `quorid.v1.Tokens`: access tokens, client secrets and password links.
+//! gRPC service `quorid.v1.Tokens`: API tokens and password reset links.
 
 use quorid_api::proto::{
     CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, CreateTokenResponse,
     ListTokensRequest, ListTokensResponse, RevokeTokensRequest,
 };
+use quorid_service::TokenWithUsername;
 
 use crate::{
     call::{Call, CallResult},
@@ -18,10 +19,23 @@ impl Call<'_> {
     ) -> CallResult<CreateTokenResponse> {
         let new = convert::new_token(request)?;
         let created = self.service.tokens().create(self.caller, new).await?;
-        Ok(created.map(|created| CreateTokenResponse {
-            token: Some(convert::token(&created.shown)),
-            text: created.text.to_string(),
-        }))
+        Ok(created.map(|created| self.created_token(&created.shown, &created.text)))
+    }
+
+    /// Creates the response with a new API token or client secret.
+    pub(super) fn created_token(
+        self,
+        shown: &TokenWithUsername,
+        text: &str,
+    ) -> CreateTokenResponse {
+        let mut token = convert::token(shown);
+        if self.caller.dry_run {
+            token.id.clear();
+        }
+        CreateTokenResponse {
+            token: Some(token),
+            text: text.to_owned(),
+        }
     }
 
     pub(crate) async fn create_password_link(
@@ -32,7 +46,11 @@ impl Call<'_> {
         let new = convert::new_password_link(request)?;
         let created = self.service.tokens().create(self.caller, new).await?;
         Ok(created.map(|created| {
-            let url = self.frontend.password_link(&created.text, with_names);
+            let url = if self.caller.dry_run {
+                String::new()
+            } else {
+                self.frontend.password_link(&created.text, with_names)
+            };
             convert::password_link(url, &created)
         }))
     }

@@ -1,14 +1,15 @@
 //! Conversion of access tokens and password links between gRPC messages and types of the directory.
 
+use prost_types::Duration;
 use quorid_api::proto::{
-    CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, Token, TokenCreator,
-    revoke_tokens_request::Tokens,
+    CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, Session, Token,
+    TokenCreator, revoke_tokens_request::Tokens,
 };
 use quorid_directory::{
-    AccessOrigin, ChangeAuthor, Creator, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    TokenSelector,
+    AccessOrigin, ChangeAuthor, Creator, OauthAppGrant, TokenLabel, TokenPurpose, TokenScope,
+    TokenSecret, TokenSelector, ValueError,
 };
-use quorid_service::{NewTokenWithSecret, TokenCreationRequest, TokenWithUsername};
+use quorid_service::{ActiveLogin, NewTokenWithSecret, TokenCreationRequest, TokenWithUsername};
 use zeroize::Zeroizing;
 
 use super::{RequestError, account_name, escaped, request_id, timestamp};
@@ -33,17 +34,61 @@ pub(crate) fn new_token(
                 message: format!("scope is `{given}`; use {words}"),
             }
         })?,
-        label: TokenLabel::parse(&request.label).map_err(|why| RequestError::Argument {
-            field: "label",
-            why,
-        })?,
-        lifetime_ms: match request.lifetime_s {
-            0 => None,
-            seconds => Some(seconds.saturating_mul(1_000)),
-        },
+        label: label(&request.label)?,
+        lifetime_ms: lifetime_ms(request.lifetime, request.lifetime_s)?,
         secret: parse_secret(&secret)?,
         request: request_id(&request.request_id)?,
     })
+}
+
+/// Converts the fields of a request for a client secret. `seconds` is the older form of `lifetime`.
+pub(crate) fn new_client_secret(
+    app: &str,
+    label_text: &str,
+    lifetime: Option<Duration>,
+    seconds: u64,
+) -> Result<TokenCreationRequest, RequestError> {
+    Ok(TokenCreationRequest {
+        account: account_name(app)?,
+        purpose: TokenPurpose::ClientSecret,
+        scope: TokenScope::Read,
+        label: label(label_text)?,
+        lifetime_ms: lifetime_ms(lifetime, seconds)?,
+        secret: None,
+        request: None,
+    })
+}
+
+fn label(text: &str) -> Result<TokenLabel, RequestError> {
+    TokenLabel::parse(text).map_err(|why| RequestError::Value {
+        attribute: "label".to_owned(),
+        why,
+    })
+}
+
+/// Maximum of the field `lifetime`: 100 years, in seconds.
+const LIFETIME_S_MAX: u64 = 36_525 * 24 * 60 * 60;
+
+/// Converts the fields `lifetime` and `lifetime_s`, of which a request may have one.
+fn lifetime_ms(lifetime: Option<Duration>, seconds: u64) -> Result<Option<u64>, RequestError> {
+    let Some(lifetime) = lifetime else {
+        return Ok((seconds > 0).then(|| seconds.saturating_mul(1_000)));
+    };
+    if seconds > 0 {
+        return Err(invalid_lifetime("either lifetime or lifetime_s"));
+    }
+    // Zero is rejected, so that a miscalculated lifetime does not create a permanent token.
+    match u64::try_from(lifetime.seconds) {
+        Ok(seconds @ 1..=LIFETIME_S_MAX) => Ok(Some(seconds * 1_000)),
+        Ok(_) | Err(_) => Err(invalid_lifetime("a duration from 1 second to 100 years")),
+    }
+}
+
+fn invalid_lifetime(expected: &'static str) -> RequestError {
+    RequestError::Value {
+        attribute: "lifetime".to_owned(),
+        why: ValueError::Shape { expected },
+    }
 }
 
 /// Kinds of tokens that gRPC clients can create: API tokens, and client secrets.
@@ -92,12 +137,12 @@ pub(crate) fn new_password_link(
     mut request: CreatePasswordLinkRequest,
 ) -> Result<TokenCreationRequest, RequestError> {
     let secret = Zeroizing::new(std::mem::take(&mut request.secret));
-    let lifetime_ms = match request.lifetime_s {
-        0 => None,
-        seconds => Some(seconds.saturating_mul(1_000)),
-    };
+    let lifetime_ms = lifetime_ms(request.lifetime, request.lifetime_s)?;
     // `None`, the default lifetime, compares as less than any `Some`.
     if lifetime_ms > Some(TokenCreationRequest::LINK_MS_MAX) {
+        if request.lifetime.is_some() {
+            return Err(invalid_lifetime("at most a week"));
+        }
         let why = "lifetime_s is more than a week; create a new link when you need one";
         return Err(RequestError::Message(why.to_owned()));
     }
@@ -192,4 +237,45 @@ fn creator(credential: &Creator, author: &ChangeAuthor) -> TokenCreator {
         }
     }
     message
+}
+
+/// Converts a browser session or an app login to a gRPC message.
+pub(crate) fn session(ActiveLogin { token, app }: ActiveLogin) -> Session {
+    let began = token.created.time;
+    let grant = token.grant.as_ref();
+    let (kind, browser) = match grant {
+        Some(_) => ("app", ""),
+        None => ("browser", token.label.as_str()),
+    };
+    let ip_address = token.created.client.ip();
+    Session {
+        id: token.id.to_string(),
+        kind: kind.to_owned(),
+        browser: browser.to_owned(),
+        app: app.unwrap_or_default(),
+        parent_id: grant.map_or_else(String::new, |grant| grant.session.to_string()),
+        offline_access: grant.is_some_and(OauthAppGrant::outlives_session),
+        mfa: token.login.is_multi_factor(),
+        ip_address: ip_address.map_or_else(String::new, |address| address.to_string()),
+        create_time: Some(timestamp(began)),
+        last_use_time: Some(timestamp(token.used_at.unwrap_or(began).max(began))),
+        expire_time: Some(timestamp(token.end())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lifetime_is_one_second_to_100_years_in_one_of_two_fields() {
+        let duration = |seconds| Some(Duration { seconds, nanos: 0 });
+        assert_eq!(lifetime_ms(None, 0), Ok(None));
+        assert_eq!(lifetime_ms(None, 60), Ok(Some(60_000)));
+        assert_eq!(lifetime_ms(duration(60), 0), Ok(Some(60_000)));
+        assert!(lifetime_ms(duration(60), 60).is_err());
+        for seconds in [0, -1, i64::MIN, i64::MAX] {
+            assert!(lifetime_ms(duration(seconds), 0).is_err(), "{seconds}");
+        }
+    }
 }

@@ -54,6 +54,7 @@ impl Client {
         let request = CreatePasswordLinkRequest {
             account: new.account.to_string(),
             lifetime_s: new.lifetime.map_or(0, |lifetime| lifetime.as_secs().max(1)),
+            lifetime: None,
             with_names: new.with_names,
             // The client generates the secret of the link, so that a retry returns the same link as
             // the first attempt.

@@ -9,7 +9,8 @@ use crate::{
     AccountName, Client, Error, Read,
     client::{pages, request_id},
     proto::{
-        CreateTokenRequest, CreateTokenResponse, ListTokensRequest, RevokeTokensRequest, Token,
+        CreateTokenRequest, CreateTokenResponse, ListSessionsRequest, ListTokensRequest,
+        RevokeAllSessionsRequest, RevokeTokensRequest, Session, Token,
         revoke_tokens_request::Tokens,
     },
 };
@@ -80,6 +81,7 @@ impl Client {
             scope: new.scope,
             label: new.label,
             lifetime_s: new.lifetime.map_or(0, |lifetime| lifetime.as_secs().max(1)),
+            lifetime: None,
             // The client generates the secret of the token, so that a retry returns the same token
             // as the first attempt.
             secret: rand::random::<[u8; 32]>().to_vec(),
@@ -150,6 +152,29 @@ impl Client {
                 Ok((page.tokens, page.next_page_token))
             }
         })
+    }
+
+    /// Returns a user's active browser sessions and app logins, the newest first.
+    /// [`revoke_tokens`](Self::revoke_tokens) revokes one by its id.
+    pub async fn sessions(&self, user: &AccountName, read: Read) -> Result<Vec<Session>, Error> {
+        let request = ListSessionsRequest {
+            user: user.to_string(),
+            read: Some(self.read_options(read)),
+        };
+        Ok(self.read(read, request).await?.sessions)
+    }
+
+    /// Revokes all browser sessions and app logins of a user. API tokens stay valid.
+    pub async fn revoke_all_sessions(
+        &self,
+        user: &AccountName,
+        request: Option<Uuid>,
+    ) -> Result<(), Error> {
+        let request = RevokeAllSessionsRequest {
+            user: user.to_string(),
+            request_id: request_id(request),
+        };
+        self.write(request).await
     }
 
     /// Revokes tokens. Once this call has succeeded, every server refuses the revoked tokens.

@@ -3,8 +3,8 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
-use futures_util::TryStreamExt as _;
-use quorid_api::{NewToken, Token, TokenName};
+use futures_util::{TryStreamExt as _, stream};
+use quorid_api::{NewToken, Token, TokenName, proto::Session};
 use quorid_directory::PresentedToken;
 use quorid_lab::table::TextColumn;
 use serde::Serialize;
@@ -32,12 +32,14 @@ const LIST_EXAMPLES: &str = "\
 Examples:
   quorid token list                          the tokens of all accounts
   quorid token list gitea
+  quorid token list ana --sessions           browser sessions and app logins
   quorid token list --output json | jq -r 'select(.last_use_day == \"\").id'";
 
 const REVOKE_EXAMPLES: &str = "\
 Examples:
   quorid token revoke 3f9c2a7b1d0e4c55       by its ID, as shown by `quorid token list`
   quorid token revoke --all gitea            all tokens of the account
+  quorid token revoke --sessions ana         signs the user out everywhere; API tokens stay valid
 
 Once the command has succeeded, all servers reject the token. The API tokens and client secrets that it
 created stay valid, and the command lists them.";
@@ -87,18 +89,24 @@ enum TokenScope {
 pub(crate) struct ListTokensArgs {
     /// Username of the account whose tokens to list [default: all accounts]
     account: Option<String>,
+    /// List the user's browser sessions and app logins instead of API tokens
+    #[arg(long, requires = "account")]
+    sessions: bool,
     #[command(flatten)]
     read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct RevokeTokensArgs {
-    /// IDs of the tokens to revoke, as shown by `quorid token list`
-    #[arg(value_name = "ID", required_unless_present = "all")]
+    /// IDs of the tokens or sessions to revoke, as shown by `quorid token list`
+    #[arg(value_name = "ID", required_unless_present_any = ["all", "sessions"])]
     ids: Vec<String>,
     /// Revoke all tokens and sessions of this account
     #[arg(long, value_name = "USERNAME", conflicts_with = "ids")]
     all: Option<String>,
+    /// Revoke all browser sessions and app logins of this user, but no API tokens
+    #[arg(long, value_name = "USERNAME", conflicts_with_all = ["ids", "all"])]
+    sessions: Option<String>,
 }
 
 impl AccessTokenSubcommand {
@@ -154,18 +162,45 @@ pub(crate) const COLUMNS: &[TextColumn<TokenRecord>] = &[
     }),
 ];
 
+/// Columns of `quorid token list --sessions`.
+const SESSION_COLUMNS: &[TextColumn<Session>] = &[
+    ("id", |session| session.id.clone()),
+    ("browser", |session| if_empty(&session.browser, "-").into()),
+    ("app", |session| if_empty(&session.app, "-").into()),
+    ("IP address", |session| {
+        if_empty(&session.ip_address, "-").into()
+    }),
+    ("created", |session| day(&time(session.create_time)).into()),
+    ("last used", |session| {
+        day(&time(session.last_use_time)).into()
+    }),
+];
+
 async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let account = match &args.account {
         Some(account) => Some(context.user_at(account, read).await?),
         None => None,
     };
+    if args.sessions
+        && let Some(user) = &account
+    {
+        let sessions = context.client.sessions(user, read).await?;
+        let sessions = stream::iter(sessions.into_iter().map(Ok));
+        return context.out.table(sessions, SESSION_COLUMNS).await;
+    }
     let tokens = context.client.tokens(account.as_ref(), read);
     let tokens = tokens.map_ok(TokenRecord::from);
     context.out.table(tokens, COLUMNS).await
 }
 
 async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
+    if let Some(name) = &args.sessions {
+        let user = context.user(name).await?;
+        context.client.revoke_all_sessions(&user, None).await?;
+        let what = format!("all sessions of {name}");
+        return context.report("revoked", &what, format!("revoked {what}"));
+    }
     let ids = args.ids.iter().map(|id| parse_id(id));
     let selections = match args.all {
         Some(account) => vec![TokenName::Of(context.user(&account).await?)],

@@ -432,6 +432,21 @@ pub struct NewTokenSpec {
     pub api: Option<ApiAccess>,
 }
 
+impl NewTokenSpec {
+    /// The token with these properties, without what the rules add from the directory's state.
+    pub fn to_token(&self, account: ObjectId, created: ChangeMetadata) -> AccountToken {
+        let now = created.time;
+        AccountToken {
+            scope: self.scope,
+            label: self.label.clone(),
+            expires: self.lifetime_ms.map(|lifetime| now.after(lifetime)),
+            grant: self.grant.clone(),
+            api: self.api.clone(),
+            ..AccountToken::new(self.id, self.digest, self.purpose, account, created)
+        }
+    }
+}
+
 /// A token that was created or revoked, as a history record contains it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenEffect {

@@ -533,6 +533,8 @@ pub enum TokenSelector {
     Id(TokenId),
     /// Selects all tokens of an account.
     AllOfAccount(ObjectSelector),
+    /// Selects the browser sessions of an account, and its logins to apps.
+    LoginsOfAccount(ObjectSelector),
 }
 
 /// The identity that a client has proved, and the proof. The state machine looks up its permissions

@@ -14,7 +14,7 @@
 use std::fmt;
 
 use crate::{
-    engine::command::{Command, Operation},
+    engine::command::{Command, Operation, TokenSelector},
     model::{edit::AttributeEdit, schema::Schema},
 };
 
@@ -184,6 +184,7 @@ impl Operation {
                 .grant
                 .as_ref()
                 .is_some_and(|grant| grant.indexes_session),
+            Self::RevokeTokens { tokens } => matches!(tokens, TokenSelector::LoginsOfAccount(_)),
             Self::Source(step) => step.ignores_attributes(),
             Self::IssueAdminToken(_) => true,
             Self::StageMembers { .. }
@@ -227,7 +228,6 @@ impl Operation {
             | Self::HandleInactivity { .. }
             | Self::NoteRejectedUrl(_)
             | Self::NoteLogin { .. }
-            | Self::RevokeTokens { .. }
             | Self::NoteTokenUse { .. } => false,
         };
         is_new.then_some(FeatureLevel::SUPPORTED)

@@ -18,10 +18,12 @@ use quorid_directory::{
 };
 use quorid_state::ReadView;
 
-pub use self::everybody::AllLogins;
-pub use self::kinds::{Interface, LoginFailure, LoginWay};
 pub(crate) use self::table::LoginTable;
 use self::table::{HOUR_MS, HOURS, MergedAttempts};
+pub use self::{
+    everybody::AllLogins,
+    kinds::{Interface, LoginFailure, LoginWay},
+};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, apps::sso::to_sso_app,
     authentication::bare_password::usable_roles,
@@ -284,7 +286,7 @@ fn is_admin(caller: &Caller, view: &ReadView, principal: &Principal) -> Result<b
 
 /// Permission to read the logins of one account.
 pub(crate) struct LoginReader {
-    account: ObjectId,
+    pub(crate) account: ObjectId,
     login_name: String,
     /// Whether the client may see network addresses. The same rule applies as in the audit log.
     pub(crate) sees_addresses: bool,

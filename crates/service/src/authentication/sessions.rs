@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use quorid_directory::{
     AccountToken, ClientAddress, DirectoryObject, DirectorySetting, LoginMethod, LoginRequirement,
-    ObjectId, ObjectSelector, ObjectView as _, PresentedToken, Rejection, Role, StateView as _,
-    Time, TokenId, TokenPurpose, TokenSelector, roles_of,
+    ObjectId, ObjectSelector, ObjectView as _, PresentedToken, Rejection, RequestId, Role,
+    StateView as _, Time, TokenId, TokenPurpose, TokenSelector, roles_of,
 };
 use quorid_runtime::access::AccessDenied;
 
-use super::Authenticated;
-use crate::{Caller, DirectoryService, LoginCredentials, ServiceError};
+use super::{Authenticated, recent_logins::LoginReader};
+use crate::{
+    AtRevision, Caller, DirectoryService, LoginCredentials, ReadConsistency, ServiceError,
+};
 
 /// User of a web console session.
 #[derive(Debug)]
@@ -28,6 +30,15 @@ pub struct SessionUser {
     pub account: DirectoryObject,
     /// Roles that the user's account has through its groups. Empty while `must_add_factor` is set.
     pub roles: BTreeSet<Role>,
+}
+
+/// A user's valid browser session, or login to an app.
+#[derive(Debug)]
+pub struct ActiveLogin {
+    /// The session or the grant, without its IP address if the client may not see that.
+    pub token: AccountToken,
+    /// Username of the app's service account. `None` for a browser session.
+    pub app: Option<String>,
 }
 
 /// Time limits of sessions in a browser, which admins can change.
@@ -190,10 +201,45 @@ impl Sessions<'_> {
     ) -> Result<Vec<AccountToken>, ServiceError> {
         let selector = ObjectSelector::AccountId(*account);
         let reader = self.service.logins().authorize(caller, &selector).await?;
+        self.active_sessions(&reader)
+    }
+
+    /// Like [`list`](Self::list), together with the account's logins to apps.
+    pub async fn list_with_apps(
+        self,
+        caller: &Caller,
+        account: &ObjectSelector,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<Vec<ActiveLogin>>, ServiceError> {
+        self.service.wait_until_fresh(caller, consistency).await?;
+        let reader = self.service.logins().authorize(caller, account).await?;
+        let revision = self.service.revision();
+        let sessions = self.active_sessions(&reader)?.into_iter();
+        let mut logins: Vec<_> = sessions
+            .map(|token| ActiveLogin { token, app: None })
+            .collect();
+        for (app, grants) in self.service.sso().apps_with_grants(&reader.account)? {
+            for grant in grants {
+                let mut token = grant.token.clone();
+                if !reader.sees_addresses {
+                    token.created.client = ClientAddress::unknown();
+                }
+                let app = Some(app.login_name.clone());
+                logins.push(ActiveLogin { token, app });
+            }
+        }
+        logins.sort_by_key(|login| std::cmp::Reverse(login.token.created.time));
+        Ok(AtRevision {
+            value: logins,
+            revision,
+        })
+    }
+
+    fn active_sessions(self, reader: &LoginReader) -> Result<Vec<AccountToken>, ServiceError> {
         let now = self.service.clock.now();
         let view = self.service.node.read()?;
         let mut sessions = Vec::new();
-        for mut token in view.tokens_at(account, None)? {
+        for mut token in view.tokens_at(&reader.account, None)? {
             if token.purpose == TokenPurpose::Session && !token.has_ended(&view, now)? {
                 if !reader.sees_addresses {
                     token.created.client = ClientAddress::unknown();
@@ -221,6 +267,21 @@ impl Sessions<'_> {
         let all = TokenSelector::AllOfAccount(ObjectSelector::AccountId(*account));
         self.service.tokens().revoke(caller, all, None).await?;
         Ok(())
+    }
+
+    /// Revokes a browser session or an app login of an account. Any other id counts as missing.
+    pub async fn revoke_login(
+        self,
+        caller: &Caller,
+        account: &ObjectSelector,
+        id: TokenId,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        let purposes = [TokenPurpose::Session, TokenPurpose::Grant];
+        self.service
+            .tokens()
+            .revoke_owned(caller, account, &purposes, id, request)
+            .await
     }
 
     /// Ends a web console session of the user. Succeeds if it has ended already.

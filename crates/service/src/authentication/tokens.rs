@@ -1,9 +1,10 @@
 //! API tokens and client secrets: creating, listing and revoking them.
 
 use quorid_directory::{
-    AccountToken, Action, Effect, LOGIN_NAME, NewTokenSpec, ObjectKind, ObjectSelector,
-    ObjectView as _, Operation, PasswordSource, Principal, Rejection, RequestId, StateView as _,
-    TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector,
+    AccountToken, Action, ChangeMetadata, Effect, LOGIN_NAME, NewTokenSpec, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, PasswordSource, Principal, Rejection, RequestId,
+    Revision, StateView as _, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
+    TokenSecretDigest, TokenSelector,
 };
 use quorid_state::{ApiTokenCursor, ReadView};
 use quorid_storage::Fault;
@@ -12,7 +13,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     AtRevision, Caller, DirectoryService, ListPage, LoginCredentials, ReadConsistency,
-    SCAN_STEP_MAX, ServiceError,
+    SCAN_STEP_MAX, ServiceError, model::objects::or_rejected,
 };
 
 /// Request to create an API token, a client secret, or the token of a password link.
@@ -41,17 +42,21 @@ impl TokenCreationRequest {
     /// of the token's secret.
     pub(crate) fn operation(self, id: TokenId, secret: &TokenSecret) -> Operation {
         Operation::CreateToken {
+            token: self.spec(id, secret.digest()),
             account: self.account,
-            token: NewTokenSpec {
-                id,
-                digest: secret.digest(),
-                purpose: self.purpose,
-                scope: self.scope,
-                label: self.label,
-                lifetime_ms: self.lifetime_ms,
-                grant: None,
-                api: None,
-            },
+        }
+    }
+
+    pub(super) fn spec(&self, id: TokenId, digest: TokenSecretDigest) -> NewTokenSpec {
+        NewTokenSpec {
+            id,
+            digest,
+            purpose: self.purpose,
+            scope: self.scope,
+            label: self.label.clone(),
+            lifetime_ms: self.lifetime_ms,
+            grant: None,
+            api: None,
         }
     }
 }
@@ -62,7 +67,7 @@ pub struct NewTokenWithSecret {
     /// Access token as it is stored, without its secret.
     pub shown: TokenWithUsername,
     /// Text of the access token, for the client that will use it. The text contains the secret and
-    /// cannot be read again later.
+    /// cannot be read again later. Empty in a dry run.
     pub text: Zeroizing<String>,
     /// Whether an LDAP source checks the account's password, so that a link only confirms MFA
     /// methods.
@@ -79,7 +84,7 @@ pub struct TokenWithUsername {
 }
 
 impl TokenWithUsername {
-    fn read(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
+    pub(super) fn read(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
         let username = view.text_of(&token.account, LOGIN_NAME)?;
         let login_name = username.unwrap_or_default();
         Ok(Self { token, login_name })
@@ -107,58 +112,96 @@ impl Tokens<'_> {
         caller: &Caller,
         new: TokenCreationRequest,
     ) -> Result<AtRevision<NewTokenWithSecret>, ServiceError> {
-        let what = "creating a token";
-        self.service.refresh_permissions(caller).await?;
-        let found = self.service.node.read()?.find(&new.account)?;
-        let action = match &found {
-            Ok(account) => Some(Action::CreateToken(account, new.purpose)),
-            // The account is missing. With `None`, every client that has logged in may learn that,
-            // as the help desk must after mistyping a username for a password link.
-            Err(_) if new.purpose == TokenPurpose::PasswordLink => None,
-            // For other tokens, only clients that may create service accounts learn it.
-            Err(_) => Some(Action::Create(ObjectKind::Service, &[])),
-        };
         let principal = self
-            .service
-            .permissions()
-            .authorize_for_account(caller, action, what)
+            .authorize_creation(caller, &new.account, new.purpose)
             .await?;
-        let by = principal.actor();
         let (id, generated) = self.generate();
         let secret = new.secret.clone().unwrap_or(generated);
-        let digest = secret.digest();
-        let request = new.request;
-        let purpose = new.purpose.as_str();
-        let operation = new.operation(id, &secret);
-        let proposed = self
-            .service
-            .propose_any(caller, principal, request, operation);
-        let created = proposed.await?;
-        let Effect::Object(change) = created.effect else {
-            let why = "the outcome names no object";
-            return Err(Fault::new(what, why).into());
-        };
+        let spec = new.spec(id, secret.digest());
+        let created = self.store(caller, principal, &new, spec).await?;
         let view = self.service.node.read()?;
-        // A repeated request finds the access token of the first attempt by its digest. The id
-        // cannot be used, because the retry has created a new one.
-        let mut tokens = view.tokens_of(&change.id)?.into_iter();
-        let Some(token) = tokens.find(|token| token.digest == digest) else {
-            let request = request.unwrap_or_else(|| self.service.new_request_id());
-            let reused = Rejection::RequestReused { request };
-            return Err(ServiceError::rejected(reused, created.revision));
-        };
-        let id = token.id;
-        let account = token.account;
-        info!(event = "token_created", token = %id, purpose, %account, %by, "{by} created the token {id} for account {account}");
-        let only_confirms = match view.object(&account)? {
+        let only_confirms = match view.object(&created.value.token.account)? {
             Some(account) => PasswordSource::find(&view, &account)?.is_some(),
             None => false,
         };
-        Ok(created.answer(NewTokenWithSecret {
+        Ok(created.map(|shown| NewTokenWithSecret {
             only_confirms,
-            text: secret.text(id),
-            shown: TokenWithUsername::read(&view, token)?,
+            text: if caller.dry_run {
+                Zeroizing::default()
+            } else {
+                secret.text(shown.token.id)
+            },
+            shown,
         }))
+    }
+
+    /// Checks that the client may create a token with this purpose for an account.
+    pub async fn authorize_creation(
+        self,
+        caller: &Caller,
+        account: &ObjectSelector,
+        purpose: TokenPurpose,
+    ) -> Result<Principal, ServiceError> {
+        self.service.refresh_permissions(caller).await?;
+        let found = self.service.node.read()?.find(account)?;
+        let action = match &found {
+            Ok(account) => Some(Action::CreateToken(account, purpose)),
+            // The account is missing. With `None`, every client that has logged in may learn that,
+            // as the help desk must after mistyping a username for a password link.
+            Err(_) if purpose == TokenPurpose::PasswordLink => None,
+            // For other tokens, only clients that may create service accounts learn it.
+            Err(_) => Some(Action::Create(ObjectKind::Service, &[])),
+        };
+        self.service
+            .permissions()
+            .authorize_for_account(caller, action, "creating a token")
+            .await
+    }
+
+    /// Proposes the token `spec` for an authorized request, and returns it as it is stored. In a
+    /// dry run, returns what would be stored.
+    pub(super) async fn store(
+        self,
+        caller: &Caller,
+        principal: Principal,
+        new: &TokenCreationRequest,
+        spec: NewTokenSpec,
+    ) -> Result<AtRevision<TokenWithUsername>, ServiceError> {
+        let by = principal.actor();
+        let operation = Operation::CreateToken {
+            account: new.account.clone(),
+            token: spec.clone(),
+        };
+        let proposed = self
+            .service
+            .propose_any(caller, principal, new.request, operation);
+        let created = proposed.await?;
+        let Effect::Object(change) = created.effect else {
+            let why = "the outcome names no object";
+            return Err(Fault::new("creating a token", why).into());
+        };
+        let view = self.service.node.read()?;
+        if caller.dry_run {
+            let stamp = ChangeMetadata {
+                time: self.service.clock.now(),
+                actor: by,
+                client: caller.address.clone(),
+            };
+            let token = spec.to_token(change.id, stamp);
+            return Ok(created.answer(TokenWithUsername::read(&view, token)?));
+        }
+        // A repeated request finds the access token of the first attempt by its digest. The id
+        // cannot be used, because the retry has created a new one.
+        let mut tokens = view.tokens_of(&change.id)?.into_iter();
+        let Some(token) = tokens.find(|token| token.digest == spec.digest) else {
+            let token = token_created_at(&view, change.version)?;
+            return Err(ServiceError::AlreadyCreated { token });
+        };
+        let id = token.id;
+        let account = token.account;
+        let purpose = token.purpose.as_str();
+        info!(event = "token_created", token = %id, purpose, %account, %by, "{by} created the token {id} for account {account}");
+        Ok(created.answer(TokenWithUsername::read(&view, token)?))
     }
 
     /// Creates the random id and secret of a new token.
@@ -212,8 +255,7 @@ impl Tokens<'_> {
         AtRevision::read_from(&view, ListPage { items, next })
     }
 
-    /// Revokes one token, or all tokens and sessions of an account. After the response, no server
-    /// accepts the revoked tokens.
+    /// Revokes the selected tokens. After the response, no server accepts them.
     pub async fn revoke(
         self,
         caller: &Caller,
@@ -225,17 +267,60 @@ impl Tokens<'_> {
             Some(principal) => principal,
             None => self.authorize_revocation(caller, &tokens).await?,
         };
+        self.propose_revocation(caller, principal, tokens, request)
+            .await
+    }
+
+    /// Revokes a token only if it belongs to `owner` and has one of these purposes. Any other token
+    /// counts as missing.
+    pub async fn revoke_owned(
+        self,
+        caller: &Caller,
+        owner: &ObjectSelector,
+        purposes: &[TokenPurpose],
+        id: TokenId,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        self.service.refresh_permissions(caller).await?;
+        let all = TokenSelector::AllOfAccount(owner.clone());
+        let principal = self.authorize_revocation(caller, &all).await?;
+        self.service.read_barrier(caller).await?;
+        {
+            let view = self.service.node.read()?;
+            let owner = or_rejected(&view, view.find(owner)?)?;
+            // A missing token is left to the state machine, because this may be a retry.
+            if let Some(token) = view.token(&id)?
+                && (token.account != owner.id || !purposes.contains(&token.purpose))
+            {
+                let missing = Rejection::TokenNotFound { token: id };
+                return Err(ServiceError::rejected(missing, view.revision()?));
+            }
+        }
+        self.propose_revocation(caller, principal, TokenSelector::Id(id), request)
+            .await
+    }
+
+    async fn propose_revocation(
+        self,
+        caller: &Caller,
+        principal: Principal,
+        tokens: TokenSelector,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
         let by = principal.actor();
         let what = match &tokens {
             TokenSelector::Id(id) => id.to_string(),
             TokenSelector::AllOfAccount(account) => format!("all of {account}"),
+            TokenSelector::LoginsOfAccount(account) => format!("all sessions of {account}"),
         };
         let operation = Operation::RevokeTokens { tokens };
         let proposed = self
             .service
             .propose_any(caller, principal, request, operation);
         let revoked = proposed.await?;
-        info!(event = "token_revoked", token = what, %by, "{by} revoked tokens: {what}");
+        if !caller.dry_run {
+            info!(event = "token_revoked", token = what, %by, "{by} revoked tokens: {what}");
+        }
         Ok(revoked.answer(()))
     }
 
@@ -274,7 +359,9 @@ impl Tokens<'_> {
         const WHAT: &str = "revoking a token";
         let view = self.service.node.read()?;
         let account = match tokens {
-            TokenSelector::AllOfAccount(selector) => view.find(selector)?.ok(),
+            TokenSelector::AllOfAccount(selector) | TokenSelector::LoginsOfAccount(selector) => {
+                view.find(selector)?.ok()
+            }
             TokenSelector::Id(id) => match view.token(id)? {
                 Some(token) => view.object(&token.account)?,
                 None => None,
@@ -288,7 +375,7 @@ impl Tokens<'_> {
             // Token ids are random, so the response reveals nothing.
             (None, TokenSelector::Id(_)) => None,
             // Only clients that may create service accounts learn that the account is missing.
-            (None, TokenSelector::AllOfAccount(_)) => {
+            (None, TokenSelector::AllOfAccount(_) | TokenSelector::LoginsOfAccount(_)) => {
                 Some(Action::Create(ObjectKind::Service, &[]))
             }
         };
@@ -297,4 +384,19 @@ impl Tokens<'_> {
             .authorize_for_account(caller, action, WHAT)
             .await
     }
+}
+
+/// Finds the id of the token that the change with this revision has created.
+fn token_created_at(view: &ReadView, revision: Revision) -> Result<Option<TokenId>, Fault> {
+    let mut id = None;
+    view.changes(Revision(revision.0.saturating_sub(1)), |found, record| {
+        if found == revision
+            && let Some(record) = record.object()
+        {
+            let created = record.tokens.iter().find(|token| token.created);
+            id = created.map(|token| token.id);
+        }
+        Ok(false)
+    })?;
+    Ok(id)
 }

@@ -534,6 +534,9 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
                 TokenSelector::AllOfAccount(owner) => {
                     removing("all tokens".into(), selector_line(owner))
                 }
+                TokenSelector::LoginsOfAccount(owner) => {
+                    removing("all sessions".into(), selector_line(owner))
+                }
             };
             ("revoke_tokens", line)
         }
@@ -766,6 +769,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
         | ServiceError::Overloaded(_)
         | ServiceError::InsufficientStorage { .. }
         | ServiceError::SecretMissing
+        | ServiceError::AlreadyCreated { .. }
         | ServiceError::KeysPending
         | ServiceError::SourceUnavailable
         | ServiceError::NoChange { .. } => AuditedRequestOutcome::Rejected,

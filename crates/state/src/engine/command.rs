@@ -170,11 +170,13 @@ stored_oneof! {
         }
         Self::RevokeTokens { tokens: TokenSelector::Id(id) } => Stored::RevokeToken(id.store()),
         Self::RevokeTokens { tokens: TokenSelector::AllOfAccount(account) } => Stored::RevokeTokensOf(account.store()),
+        Self::RevokeTokens { tokens: TokenSelector::LoginsOfAccount(account) } => Stored::RevokeLoginsOf(account.store()),
     }
     load {
         Stored::CreateToken(mut stored) => Self::CreateToken { account: load(stored.account.take())?, token: load(stored)? },
         Stored::RevokeToken(id) => Self::RevokeTokens { tokens: TokenSelector::Id(load(id)?) },
         Stored::RevokeTokensOf(account) => Self::RevokeTokens { tokens: TokenSelector::AllOfAccount(load(account)?) },
+        Stored::RevokeLoginsOf(account) => Self::RevokeTokens { tokens: TokenSelector::LoginsOfAccount(load(account)?) },
         Stored::Members(stored) => Self::Change {
             target: load(stored.group)?,
             expected_version: load(stored.expected_version)?,

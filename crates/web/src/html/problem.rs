@@ -172,6 +172,7 @@ pub(crate) fn text(error: &ServiceError) -> String {
         | ServiceError::TooManyWatchers { .. }
         | ServiceError::InsufficientStorage { .. }
         | ServiceError::SecretMissing
+        | ServiceError::AlreadyCreated { .. }
         | ServiceError::KeysPending
         | ServiceError::SourceUnavailable
         | ServiceError::NoChange { .. } => "",
@@ -311,7 +312,7 @@ pub(crate) fn status(error: &ServiceError) -> StatusCode {
         ServiceError::KeysPending | ServiceError::SourceUnavailable => {
             StatusCode::SERVICE_UNAVAILABLE
         }
-        ServiceError::Membership(_) => StatusCode::CONFLICT,
+        ServiceError::Membership(_) | ServiceError::AlreadyCreated { .. } => StatusCode::CONFLICT,
         ServiceError::ChangesGone { .. }
         | ServiceError::SecretMissing
         | ServiceError::NoChange { .. } => StatusCode::NOT_FOUND,

@@ -210,14 +210,10 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .and_then(|app| changeable_subject(&app, account));
         }
         let mut token = AccountToken {
-            scope: new.scope,
-            label: new.label.clone(),
-            expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
             idle_max_ms,
             grant,
-            api: new.api.clone(),
             login,
-            ..AccountToken::new(new.id, new.digest, new.purpose, account.id, stamp.clone())
+            ..new.to_token(account.id, stamp.clone())
         };
         if new.purpose.is_login() {
             token.epoch = view.login_epoch()?;
@@ -359,6 +355,12 @@ pub(crate) fn find_tokens<V: StateView>(
             let account = find(view, account)?;
             let mut tokens = view.tokens_of(&account.id)?;
             tokens.retain(|token| token.second_factor().is_none());
+            Ok((account, tokens))
+        }
+        TokenSelector::LoginsOfAccount(account) => {
+            let account = find(view, account)?;
+            let mut tokens = view.tokens_of(&account.id)?;
+            tokens.retain(|token| token.purpose.is_login());
             Ok((account, tokens))
         }
         TokenSelector::Id(id) => {

@@ -144,6 +144,7 @@ impl Operation {
             Operation::RevokeTokens { tokens } => match tokens {
                 TokenSelector::Id(id) => hash.tag(16).tag(1).bytes(id.as_bytes()),
                 TokenSelector::AllOfAccount(account) => hash.tag(16).tag(2).selector(account),
+                TokenSelector::LoginsOfAccount(account) => hash.tag(16).tag(3).selector(account),
             },
             Operation::NoteTokenUse { token } => hash.tag(17).bytes(token.as_bytes()),
             Operation::NoteRejectedUrl(tried) => hash

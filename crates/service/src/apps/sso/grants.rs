@@ -352,7 +352,10 @@ impl Sso<'_> {
         self.apps_with_grants(account)
     }
 
-    fn apps_with_grants(self, account: &ObjectId) -> Result<Vec<ConnectedApp>, ServiceError> {
+    pub(crate) fn apps_with_grants(
+        self,
+        account: &ObjectId,
+    ) -> Result<Vec<ConnectedApp>, ServiceError> {
         let view = self.service.node.read()?;
         let mut apps: Vec<ConnectedApp> = Vec::new();
         for token in view.tokens_of(account)? {

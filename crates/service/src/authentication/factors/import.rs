@@ -1,9 +1,9 @@
 //! Imports the credentials that users and apps had at another identity server.
 
 use quorid_directory::{
-    DirectoryObject, FORMER_SUBJECT, Import, ImportedAccount, ImportedCredentials, NewTokenSpec,
-    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, PresentedToken, RequestId,
-    TokenLabel, TokenPurpose, TokenScope, Username,
+    DirectoryObject, FORMER_SUBJECT, Import, ImportedAccount, ImportedCredentials, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, Operation, PresentedToken, RequestId, TokenLabel,
+    Username,
     providers::{Link, is_provider},
 };
 use quorid_factors::{PasskeyAssertion, RegisteredPasskey, TotpSeed};
@@ -12,7 +12,8 @@ use quorid_storage::Fault;
 
 use super::{Factors, SecondFactorError};
 use crate::{
-    AtRevision, Caller, CreateRequest, ServiceError, VisibleObject, model::objects::or_rejected,
+    AtRevision, Caller, CreateRequest, ServiceError, TokenCreationRequest, TokenWithUsername,
+    VisibleObject, model::objects::or_rejected,
 };
 
 const IMPORTING: &str = "importing credentials";
@@ -163,21 +164,19 @@ impl Factors<'_> {
     pub async fn import_client_secret(
         self,
         caller: &Caller,
-        app: &ObjectSelector,
+        mut new: TokenCreationRequest,
         secret: &str,
-        label: TokenLabel,
-        lifetime_ms: Option<u64>,
         allows_short: bool,
-    ) -> Result<AtRevision<()>, ImportError> {
+    ) -> Result<AtRevision<TokenWithUsername>, ImportError> {
         let service = self.service;
         let admin = service
             .permissions()
             .authorize_admin(caller, IMPORTING)
             .await?;
         service.read_barrier(caller).await?;
-        let operation = {
+        let spec = {
             let view = service.node.read()?;
-            let app = or_rejected(&view, view.find(app)?)?;
+            let app = or_rejected(&view, view.find(&new.account)?)?;
             let chosen = if allows_short || PresentedToken::can_be_chosen(secret) {
                 PresentedToken::from_chosen_secret(&app.id, secret)
             } else {
@@ -190,24 +189,15 @@ impl Factors<'_> {
                 );
                 return Err(ImportError::Invalid(why));
             };
-            if view.token(&id)?.is_some_and(|token| token.digest == digest) {
-                return Ok(AtRevision::read_from(&view, ())?);
+            if let Some(token) = view.token(&id)?.filter(|token| token.digest == digest) {
+                let shown = TokenWithUsername::read(&view, token)?;
+                return Ok(AtRevision::read_from(&view, shown)?);
             }
-            Operation::CreateToken {
-                account: ObjectSelector::AccountId(app.id),
-                token: NewTokenSpec {
-                    id,
-                    digest,
-                    purpose: TokenPurpose::ClientSecret,
-                    scope: TokenScope::Read,
-                    label,
-                    lifetime_ms,
-                    grant: None,
-                    api: None,
-                },
-            }
+            // The token is derived from the app's id, so it must not follow a rename.
+            new.account = ObjectSelector::AccountId(app.id);
+            new.spec(id, digest)
         };
-        Ok(service.submit(caller, admin, operation).await?.answer(()))
+        Ok(service.tokens().store(caller, admin, &new, spec).await?)
     }
 }
 

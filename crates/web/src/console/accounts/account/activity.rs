@@ -4,11 +4,12 @@
 use quorid_admin::apps::logout;
 use quorid_api::AccountName;
 use quorid_directory::{
-    AccountToken, DirectoryObject, ObjectKind, ObjectSelector, SecondFactorKind,
+    AccountToken, DirectoryObject, ObjectKind, ObjectSelector, Rejection, SecondFactorKind, TokenId,
 };
 use quorid_languages::Language;
 use quorid_service::{ReadConsistency, ServiceError};
 
+use super::SECURITY_TAB;
 use crate::{
     console::{
         Reply,
@@ -18,7 +19,7 @@ use crate::{
         visit::Visit,
     },
     html::{
-        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone},
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, TAB, Tone},
         problem,
     },
     login::browsers,
@@ -73,9 +74,18 @@ pub(super) async fn read(
             language.text("sessions-end-all"),
         ));
     }
-    let rows = sessions.iter().map(|session| session_row(visit, session));
-    let head = ["sessions-browser", "sessions-since", "sessions-last-use"];
-    let head = head.map(|id| language.text(id));
+    let rows = sessions.iter().map(|session| {
+        let mut row = session_row(visit, session);
+        if allowed.sessions {
+            row.push(HtmlTableCell::button(Some(revoke_button(visit, session))));
+        }
+        row
+    });
+    let mut head = vec!["sessions-browser", "sessions-since", "sessions-last-use"];
+    if allowed.sessions {
+        head.push("sessions-action");
+    }
+    let head: Vec<_> = head.into_iter().map(|id| language.text(id)).collect();
     let empty = language.text("desk-no-sessions");
     let section = table_section(language, "sessions-title", &head, empty, rows);
     activity.security.push(section);
@@ -179,6 +189,18 @@ fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
     ]
 }
 
+fn revoke_button(visit: &Visit, session: &AccountToken) -> ButtonForm {
+    let language = visit.language;
+    let browser = browsers::translate(language, session.label.as_str());
+    let began = visit.translated_time(session.created.time);
+    ButtonForm::new(
+        Url::SessionsOf(session.account),
+        language.text("sessions-end"),
+    )
+    .about(language.format("sessions-row", &[("name", &browser), ("time", &began)]))
+    .hidden("session", session.id)
+}
+
 /// Creates the section with a user's password, MFA methods and pending invitation.
 async fn sign_in_methods(
     visit: &Visit,
@@ -258,16 +280,32 @@ async fn sign_in_methods(
     })
 }
 
-/// Ends all sessions of an account, and the access of all apps to it.
+/// Revokes the session that the form names. Without one, revokes all sessions and tokens of the
+/// account, and the access of all apps to it.
 pub(crate) async fn end_sessions(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     let account = Subject::read(visit, selector).await?.object;
-    visit
-        .service()
-        .sessions()
-        .revoke_all(&visit.caller, &account.id)
-        .await?;
-    Ok(Reply::To(path_of(selector).done("sessions")))
+    let sessions = visit.service().sessions();
+    let Some(session) = visit.form.find("session") else {
+        sessions.revoke_all(&visit.caller, &account.id).await?;
+        return Ok(Reply::To(path_of(selector).done("sessions")));
+    };
+    if let Ok(id) = session.parse::<TokenId>() {
+        match sessions
+            .revoke_login(&visit.caller, selector, id, None)
+            .await
+        {
+            // The session may have ended since the page was shown.
+            Ok(_)
+            | Err(ServiceError::Rejected {
+                rejection: Rejection::TokenNotFound { .. },
+                ..
+            }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    let tab = Url::Account(account.id).with_query(format_args!("{TAB}={SECURITY_TAB}"));
+    Ok(Reply::To(tab))
 }
