@@ -163,10 +163,15 @@ impl Target {
         let mut fields = request.fields.iter_mut();
         let field = fields.find(|field| field.proto_name == name)?;
         if rest.is_empty() {
-            field.rule.output = true;
+            let field = field.clone();
+            // The path also rules out the field's alternatives.
+            for other in &mut request.fields {
+                let is_alternative = field.oneof.is_some() && other.oneof == field.oneof;
+                other.rule.output |= other.number == field.number || is_alternative;
+            }
             return Some(Self {
                 parents: Vec::new(),
-                field: field.clone(),
+                field,
             });
         }
         let Shape::Object(inner) = &mut field.shape else {
