@@ -110,6 +110,7 @@ pub(crate) fn timed_members(
         expected_version: expected_version(&request.etag)?,
         members: members(&request.add, &[])?.add,
         duration_ms: (!request.permanent).then(|| u64::from(request.seconds) * 1_000),
+        expires: None,
         reason,
     })
 }

@@ -187,6 +187,7 @@ impl Operation {
             Self::RevokeTokens { tokens } => matches!(tokens, TokenSelector::LoginsOfAccount(_)),
             Self::Source(step) => step.ignores_attributes(),
             Self::IssueAdminToken(_) => true,
+            Self::AddTimedMembers(timed) => timed.expires.is_some(),
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }
             | Self::Delete { .. }
@@ -200,7 +201,6 @@ impl Operation {
             | Self::Invitations(_)
             | Self::Delegation(_)
             | Self::ChangeSourceMembers(_)
-            | Self::AddTimedMembers(_)
             | Self::Join(_)
             | Self::RunDueTask
             | Self::ControlTarget(_)

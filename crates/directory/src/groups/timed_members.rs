@@ -1,6 +1,6 @@
 //! Expiring memberships, and groups that users may join temporarily.
 //!
-//! **Invariant:** only [`TimedMembers`] without a duration makes an expiring membership permanent.
+//! **Invariant:** only [`TimedMembers`] without an expiry makes an expiring membership permanent.
 //! Adding the member again keeps the expiry. So does deleting the group or the member: once it has
 //! expired, a restore no longer brings the membership back.
 //!
@@ -54,8 +54,11 @@ pub struct TimedMembers {
     pub expected_version: Option<Revision>,
     /// Accounts and groups.
     pub members: Vec<ObjectSelector>,
-    /// Time from the command until expiry, in ms. `None` makes the memberships permanent.
+    /// Time from the command until expiry, in ms. Without it and without `expires`, the memberships
+    /// become permanent.
     pub duration_ms: Option<u64>,
+    /// Time of the expiry, instead of `duration_ms`. It needs feature level 16.
+    pub expires: Option<Time>,
     /// Text for the history. It may be empty.
     pub reason: String,
 }
@@ -205,16 +208,18 @@ impl<V: StateView> OperationExecution<'_, V> {
             add: timed.members.clone(),
             remove: Vec::new(),
         };
+        let duration_ms = match timed.expires {
+            Some(expires) => Some(expires.0.saturating_sub(self.stamp.time.0)),
+            None => timed.duration_ms,
+        };
         if self.acts_as_owner(&group)? {
             check_version(&group, timed.expected_version)?;
-            let term = timed
-                .duration_ms
-                .map_or(Term::Permanent, Term::Milliseconds);
+            let term = duration_ms.map_or(Term::Permanent, Term::Milliseconds);
             return self.change_as_owner(group, &members, term, &timed.reason);
         }
         self.check_permissions(Action::ChangeMembers(&group))?;
         check_version(&group, timed.expected_version)?;
-        let end = timed.duration_ms.map(|ms| self.stamp.time.after(ms));
+        let end = duration_ms.map(|ms| self.stamp.time.after(ms));
         let mut ends = BTreeMap::new();
         for member in &timed.members {
             ends.insert(find(self.view, member)?.id, end);

@@ -239,6 +239,7 @@ fn an_admission_has_the_path_that_lasts_longest_and_ends_with_its_first_role() {
             expected_version: None,
             members: vec![member],
             duration_ms: Some(hours * HOUR_MS),
+            expires: None,
             reason: String::new(),
         })
     };

@@ -134,6 +134,7 @@ pub(crate) fn renew(group: &str, member: ObjectSelector, days: Option<u64>) -> O
         expected_version: None,
         members: vec![member],
         duration_ms: days.map(|days| days * DAY_MS),
+        expires: None,
         reason: String::new(),
     })
 }

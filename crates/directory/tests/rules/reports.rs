@@ -268,6 +268,7 @@ fn timed(group: &str, member: ObjectSelector, steps: Option<u64>) -> Operation {
         expected_version: None,
         members: vec![member],
         duration_ms: steps.map(|steps| steps * STEP_MS),
+        expires: None,
         reason: String::new(),
     })
 }

@@ -107,6 +107,7 @@ fn timed(group: &str, name: &str, duration_ms: u64) -> Operation {
         expected_version: None,
         members: vec![by_login(name)],
         duration_ms: Some(duration_ms),
+        expires: None,
         reason: String::new(),
     })
 }

@@ -152,6 +152,7 @@ fn add(group: &str, member: ObjectSelector, duration_ms: Option<u64>) -> Operati
         expected_version: None,
         members: vec![member],
         duration_ms,
+        expires: None,
         reason: "ticket 4711".to_owned(),
     })
 }

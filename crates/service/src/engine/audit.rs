@@ -17,7 +17,7 @@ use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, ChangeMetadata, Command, DirectoryObject, Effect,
     GROUP_NAME, GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME,
     ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema,
-    SourceStep, TokenPurpose, TokenSelector, Username, provisioning::Control,
+    SourceStep, Time, TokenPurpose, TokenSelector, Username, provisioning::Control,
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
@@ -296,7 +296,11 @@ impl Audit<'_> {
     /// Creates the audit line for a replicated command. Returns none if the audit log is disabled.
     pub(crate) fn command_line(self, command: &Command) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let line = operation_line(&command.operation, &self.service.objects().schema());
+        let line = operation_line(
+            &command.operation,
+            command.time,
+            &self.service.objects().schema(),
+        );
         let stamp = ChangeMetadata {
             time: command.time,
             actor: command.principal.actor(),
@@ -405,7 +409,7 @@ pub(crate) fn claim_line(change: &AccountChange<'_>) -> AuditLine {
 
 /// Creates the audit line for a replicated operation. The line has no attribute values, because the
 /// change history of the directory has them.
-fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
+fn operation_line(operation: &Operation, now: Time, schema: &Schema) -> AuditLine {
     let attributes = |edits: &[AttributeEdit]| {
         // A request may contain the same attribute several times, so a set removes the duplicates.
         let edited: BTreeSet<_> = edits.iter().map(|edit| edit.attribute).collect();
@@ -454,7 +458,8 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
         Operation::AddTimedMembers(timed) => {
             let members = truncate_names(timed.members.iter());
             let line = adding(members, selector_line(&timed.group));
-            let line = with_duration(line, timed.duration_ms, &timed.reason);
+            let until_expiry = timed.expires.map(|time| time.0.saturating_sub(now.0));
+            let line = with_duration(line, until_expiry.or(timed.duration_ms), &timed.reason);
             ("change_members", line)
         }
         Operation::ChangeSourceMembers(request) => {
@@ -502,7 +507,7 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
             let line = selector_line(&ObjectSelector::GroupId(step.group));
             ("stage_members", with_members(line, members))
         }
-        Operation::CommitStaged(commit) => return operation_line(&commit.operation(), schema),
+        Operation::CommitStaged(commit) => return operation_line(&commit.operation(), now, schema),
         Operation::FinishStaged { change: _ } => ("finish_staged_members", AuditLine::default()),
         Operation::Lock { account, until: _ } => ("lock", account_id_line(*account)),
         Operation::Delete {

@@ -176,6 +176,10 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
 }
 
 row_bytes! { Deadline: |deadline| key(deadline); }
-stored_struct! { TimedMembers as TimedMembers { group, expected_version, members, duration_ms, reason } }
+stored_struct! {
+    TimedMembers as TimedMembers {
+        group, expected_version, members, duration_ms, expires as expires_ms, reason
+    }
+}
 stored_struct! { TemporaryJoin as Joining { group, duration_ms, reason } }
 stored_struct! { EndChange as EndChange { member, before as before_ms, after as after_ms } }

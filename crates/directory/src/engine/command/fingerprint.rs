@@ -225,6 +225,7 @@ impl Operation {
                 hash.selectors(&addition.members)
                     .optional_number(addition.duration_ms)
                     .text(&addition.reason)
+                    .each(addition.expires, |hash, expires| hash.number(expires.0))
             }
             Operation::ChangeSourceMembers(request) => {
                 hash.tag(56)

@@ -427,6 +427,7 @@ async fn save(
             expected_version: None,
             members: members.add,
             duration_ms,
+            expires: None,
             reason,
         };
         let groups = visit.service().groups();

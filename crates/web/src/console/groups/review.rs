@@ -83,6 +83,7 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
                 expected_version: visit.form.get("version").parse().ok().map(Revision),
                 members,
                 duration_ms: Some(review.period_ms),
+                expires: None,
                 reason: if action == "renew" {
                     "renewed in a review".to_owned()
                 } else {
