@@ -87,9 +87,9 @@ pub use self::{
     history::{
         History,
         changes::{
-            ChangePageLimits, ChangeSearch, ChangeSearchPage, ChangeSubscription,
-            ChangeSubscriptionStart, DirectoryChangesPage, ObjectChangesPage, ObjectHistoryCursor,
-            VisibleChange,
+            ChangeCategory, ChangeFilter, ChangePageLimits, ChangeSearch, ChangeSearchPage,
+            ChangeSubject, ChangeSubscription, ChangeSubscriptionStart, DirectoryChangesPage,
+            ObjectChangesPage, ObjectHistoryCursor, VisibleChange,
         },
         deleted::{ReservedUsername, VisibleTombstone},
     },

@@ -181,7 +181,7 @@ impl Schema {
     }
 
     /// Number for the next custom attribute. No attribute had it before.
-    pub(crate) fn next_custom_number(&self) -> AttributeNumber {
+    pub fn next_custom_number(&self) -> AttributeNumber {
         let last = self.custom_attributes().last();
         last.map_or(AttributeNumber::FIRST_CUSTOM, |last| {
             AttributeNumber(last.number.0 + 1)

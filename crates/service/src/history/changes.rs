@@ -8,6 +8,7 @@
 //! Old changes are deleted from the history. Its *floor* is the revision up to which that has
 //! happened.
 
+mod filter;
 mod search;
 
 use std::{
@@ -19,9 +20,10 @@ use std::{
 };
 
 use quorid_directory::{
-    Action, ChangeAuthor, ChangeRecord, DirectoryHistoryReader as _, HistoryRecord, LOGIN_NAME,
-    ObjectId, ObjectSelector, ObjectView as _, Operation, PlantedBug, Principal, Rejection,
-    RequestId, Revision, Role, Schema, is_planted, last_record_of_deleted,
+    Action, ChangeAuthor, ChangeRecord, Command, DirectoryHistoryReader as _, HistoryRecord,
+    LOGIN_NAME, ObjectId, ObjectSelector, ObjectView as _, Operation, PlantedBug, Principal,
+    Rejection, RequestId, Revision, Role, Schema, StateChangeEvent, is_planted,
+    last_record_of_deleted,
 };
 use quorid_runtime::{
     access::AccessDenied,
@@ -32,7 +34,10 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 pub(crate) use self::search::last_before;
-pub use self::search::{ChangeSearch, ChangeSearchPage};
+pub use self::{
+    filter::{ChangeCategory, ChangeFilter, ChangeSubject},
+    search::{ChangeSearch, ChangeSearchPage},
+};
 use crate::{
     AtRevision, Caller, History, ReadConsistency, ServiceError,
     authentication::{bare_password::usable_roles, by_token},
@@ -283,11 +288,25 @@ impl History<'_> {
             .propose_any(caller, principal.clone(), request, operation)
             .await?;
         let view = self.service.node.read()?;
-        let new_revision = proposed.revision;
-        let Some(record) = view.recorded(new_revision)? else {
+        let mut new_revision = proposed.revision;
+        let record = if caller.dry_run {
+            // Nothing was stored, so the new change has no revision.
+            new_revision = Revision(0);
+            let command = self.revert_command(caller, &view, &principal, revision)?;
+            let mut events = view.dry_run(&command)?.events.into_iter();
+            events.find_map(|event| {
+                let StateChangeEvent::ChangeRecorded { record, .. } = event else {
+                    return None;
+                };
+                Some(*record)
+            })
+        } else {
+            view.recorded(new_revision)?
+        };
+        let Some(record) = record else {
             let floor = view.changes_floor()?;
             return Err(ServiceError::ChangesGone {
-                since: new_revision,
+                since: proposed.revision,
                 floor,
             });
         };
@@ -318,14 +337,7 @@ impl History<'_> {
             };
             members_left = left;
             turn(&SEARCHES, caller.source()).await;
-            let operation = Operation::Revert { revision };
-            // Make the request id from the view's revision. `new_request_id` may use a later one,
-            // which the dry run on this view would reject.
-            let random = u64::from_be_bytes(self.service.random_bytes());
-            let request = RequestId::new(view.revision()?, random);
-            let command =
-                self.service
-                    .command(&caller.address, principal.clone(), Some(request), operation);
+            let command = self.revert_command(caller, &view, &principal, revision)?;
             if !self.is_forbidden_rename(&view, &principal, record)?
                 && view.dry_run(&command)?.outcome.result.is_ok()
             {
@@ -333,6 +345,24 @@ impl History<'_> {
             }
         }
         Ok(revertible)
+    }
+
+    /// Creates the command that undoes a change, for a dry run on `view`.
+    fn revert_command(
+        self,
+        caller: &Caller,
+        view: &ReadView,
+        principal: &Principal,
+        revision: Revision,
+    ) -> Result<Command, Fault> {
+        // Make the request id from the view's revision. `new_request_id` may use a later one, which
+        // the dry run on this view would reject.
+        let random = u64::from_be_bytes(self.service.random_bytes());
+        let request = RequestId::new(view.revision()?, random);
+        let operation = Operation::Revert { revision };
+        Ok(self
+            .service
+            .command(&caller.address, principal.clone(), Some(request), operation))
     }
 
     /// Whether undoing a change would give the client's own account another username, which it may

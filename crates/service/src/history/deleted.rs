@@ -110,7 +110,9 @@ impl History<'_> {
             .propose(caller, principal, request, operation)
             .await?;
         let id = restored.value.object.id;
-        info!(event = "restored", %id, %by, revision = restored.revision.0, "{by} restored the deleted object {id}");
+        if !caller.dry_run {
+            info!(event = "restored", %id, %by, revision = restored.revision.0, "{by} restored the deleted object {id}");
+        }
         Ok(restored)
     }
 
@@ -132,7 +134,9 @@ impl History<'_> {
         };
         let id = change.id;
         let revision = purged.revision.0;
-        info!(event = "purged", %id, %by, revision, "{by} permanently deleted the object {id}");
+        if !caller.dry_run {
+            info!(event = "purged", %id, %by, revision, "{by} permanently deleted the object {id}");
+        }
         Ok(purged.answer(Some(change.kind)))
     }
 
@@ -175,8 +179,10 @@ impl History<'_> {
             .propose_as_admin(caller, what, request, operation)
             .await?;
         let revision = freed.revision;
-        info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} released \
-            the reserved username {name}");
+        if !caller.dry_run {
+            info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} released \
+                the reserved username {name}");
+        }
         Ok(freed.answer(()))
     }
 

@@ -47,7 +47,9 @@ impl Objects<'_> {
     ) -> Result<AtRevision<SchemaAttribute>, ServiceError> {
         let what = "adding an attribute";
         let name = definition.name().to_owned();
-        let operation = Operation::DefineAttribute { definition };
+        let operation = Operation::DefineAttribute {
+            definition: definition.clone(),
+        };
         let (added, actor) = self
             .service
             .propose_as_admin(caller, what, request, operation)
@@ -58,6 +60,9 @@ impl Objects<'_> {
             Effect::Object(_) => return Err(unknown().into()),
         }
         let schema = self.schema();
+        if caller.dry_run {
+            return Ok(added.answer(definition.numbered(schema.next_custom_number())));
+        }
         let row = schema.by_name(&name).map_err(|_| unknown())?;
         info!(event = "attribute_added", attribute = %name, number = row.number.0, by = %actor, "{actor} added the attribute {name}");
         Ok(added.answer(row.clone()))

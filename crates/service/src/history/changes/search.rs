@@ -9,7 +9,8 @@ use quorid_storage::Fault;
 use tokio::time::Instant;
 
 use super::{
-    ChangeHistoryVisibility, ChangePageLimits, VisibleChange, client_view, yield_if_large,
+    ChangeHistoryVisibility, ChangePageLimits, PAGE_BYTES_MAX, VisibleChange, client_view,
+    yield_if_large,
 };
 use crate::{AtRevision, Caller, History, ReadConsistency, SCAN_STEP_MAX, ServiceError};
 
@@ -29,6 +30,8 @@ pub struct ChangeSearch<'a> {
     pub matches: &'a (dyn Fn(&HistoryRecord) -> bool + Sync),
     /// Whether the search continues until the page is full, however long that takes.
     pub is_complete: bool,
+    /// Whether the page ends early if its changes are too large for one message of the API.
+    pub fits_message: bool,
 }
 
 impl ChangeSearch<'_> {
@@ -38,6 +41,7 @@ impl ChangeSearch<'_> {
         before: None,
         matches: &|_| true,
         is_complete: true,
+        fits_message: false,
     };
 }
 
@@ -75,6 +79,7 @@ impl History<'_> {
         }
         let started = Instant::now();
         let mut changes = Vec::new();
+        let mut bytes = 0;
         // The changes up to this revision were deleted from the history.
         let floor = view.changes_floor()?;
         // Restores are stored apart from the changes, so merge them in by revision.
@@ -95,6 +100,7 @@ impl History<'_> {
         let mut next = latest_revision_up_to(until)?;
         while let Some(revision) = next
             && changes.len() < limits.changes
+            && (!search.fits_message || bytes <= PAGE_BYTES_MAX)
         {
             let restore = restores.iter().find(|restore| restore.revision == revision);
             let restore_record = restore.map(|restore| restore.record());
@@ -104,6 +110,7 @@ impl History<'_> {
                     .object()
                     .map_or(0, |change| change.members.len() / MEMBERS_PER_CHANGE);
                 if (search.matches)(&record) {
+                    bytes += record.bytes();
                     changes.push(client_view(&view, visibility, revision, record)?);
                 }
             }

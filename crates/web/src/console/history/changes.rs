@@ -14,7 +14,6 @@ use quorid_service::{
     VisibleChange,
 };
 
-use self::filter::Filter;
 use crate::{
     console::{
         Reply,
@@ -83,12 +82,13 @@ pub(crate) async fn history(
 /// Web console page with the latest changes of the whole directory that match the visitor's
 /// filters.
 pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
-    let filter = Filter::parse(visit, &visit.reader().await?)?;
+    let filter = filter::parse(visit, &visit.reader().await?)?;
     let search = ChangeSearch {
         until: visit.query.get("until").parse().ok().map(Revision),
-        before: filter.before,
+        before: filter::before(visit),
         matches: &|record| filter.matches(record),
         is_complete: visit.query.get("complete") == "yes",
+        fits_message: false,
     };
     let latest = visit
         .service()

@@ -1,13 +1,10 @@
 //! The filters of the page *Activity*, parsed from its query parameters.
 
-use quorid_directory::{
-    ChangeAuthor, ChangeMetadata, ChangeRecord, HistoryRecord, ObjectChangeKind, ObjectKind,
-    PasswordEffect, Revision, Time,
-};
-use quorid_service::{Reader, ServiceError};
+use quorid_directory::{ObjectKind, Revision, Time};
+use quorid_service::{ChangeCategory, ChangeFilter, ChangeSubject, Reader, ServiceError};
 
 use crate::{
-    console::{model::subject::find_account, visit::Visit},
+    console::visit::Visit,
     html::page::{FormInputType, HtmlFormField, PageForm, SuggestionKind},
     url::Url,
 };
@@ -16,98 +13,46 @@ use crate::{
 const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
 
 /// Value of a parameter, its label, and the condition that it stands for.
-type Choice<T> = (&'static str, &'static str, fn(&T) -> bool);
+type Choice<T> = (&'static str, &'static str, T);
 
-const KINDS: [Choice<HistoryRecord>; 4] = [
-    ("person", "users", |record| {
-        has_kind(record, ObjectKind::User)
-    }),
-    ("group", "groups", |record| {
-        has_kind(record, ObjectKind::Group)
-    }),
-    ("service", "apps and services", |record| {
-        has_kind(record, ObjectKind::Service)
-    }),
-    ("directory", "the directory", |record| {
-        record.object().is_none()
-    }),
+const KINDS: [Choice<ChangeSubject>; 4] = [
+    ("person", "users", ChangeSubject::Object(ObjectKind::User)),
+    ("group", "groups", ChangeSubject::Object(ObjectKind::Group)),
+    (
+        "service",
+        "apps and services",
+        ChangeSubject::Object(ObjectKind::Service),
+    ),
+    ("directory", "the directory", ChangeSubject::Directory),
 ];
 
-const CHANGES: [Choice<ChangeRecord>; 6] = [
-    ("created", "created", |change| {
-        change.change_kind == ObjectChangeKind::Created
-    }),
-    ("attributes", "details", |change| {
-        change.change_kind == ObjectChangeKind::Changed && !change.attributes.is_empty()
-    }),
-    ("members", "members", |change| !change.members.is_empty()),
-    ("credentials", "passwords, MFA, tokens", |change| {
-        change.password != PasswordEffect::Kept || !change.tokens.is_empty()
-    }),
-    ("deleted", "deleted", |change| {
-        matches!(
-            change.change_kind,
-            ObjectChangeKind::Deleted | ObjectChangeKind::Purged
-        )
-    }),
-    ("restored", "restored", |change| {
-        change.change_kind == ObjectChangeKind::Restored
-    }),
+const CHANGES: [Choice<ChangeCategory>; 6] = [
+    ("created", "created", ChangeCategory::Created),
+    ("attributes", "details", ChangeCategory::Attributes),
+    ("members", "members", ChangeCategory::Members),
+    (
+        "credentials",
+        "passwords, MFA, tokens",
+        ChangeCategory::Credentials,
+    ),
+    ("deleted", "deleted", ChangeCategory::Deleted),
+    ("restored", "restored", ChangeCategory::Restored),
 ];
 
-fn has_kind(record: &HistoryRecord, kind: ObjectKind) -> bool {
-    record.object().is_some_and(|change| change.kind == kind)
+/// Parses all filters except [`before`].
+pub(super) fn parse(visit: &Visit, reader: &Reader) -> Result<ChangeFilter, ServiceError> {
+    let text = |name| visit.query.get(name).trim();
+    let subject = condition_for(&KINDS, text("kind"));
+    let category = condition_for(&CHANGES, text("change"));
+    ChangeFilter::new(reader, text("object"), text("by"), subject, category)
 }
 
-/// The conditions that a change must meet. One that is empty or `None` matches every change.
-pub(super) struct Filter {
-    /// Part of the object's name, in lower case.
-    object: String,
-    /// Username of the author, the name in an admin's certificate, or `the server`.
-    author: String,
-    /// The account with the username `author`.
-    account: Option<ChangeAuthor>,
-    kind: Option<fn(&HistoryRecord) -> bool>,
-    change: Option<fn(&ChangeRecord) -> bool>,
-    /// The history search applies this one itself, so `matches` ignores it.
-    pub(super) before: Option<Time>,
+/// The time before which the changes were made.
+pub(super) fn before(visit: &Visit) -> Option<Time> {
+    visit.zone.picker_to_time(visit.query.get("before").trim())
 }
 
-impl Filter {
-    pub(super) fn parse(visit: &Visit, reader: &Reader) -> Result<Self, ServiceError> {
-        let text = |name| visit.query.get(name).trim();
-        let account = find_account(reader, text("by"))?;
-        Ok(Self {
-            object: text("object").to_lowercase(),
-            author: text("by").to_owned(),
-            account: account.map(|account| ChangeAuthor::Account(account.id)),
-            kind: condition_for(&KINDS, text("kind")),
-            change: condition_for(&CHANGES, text("change")),
-            before: visit.zone.picker_to_time(text("before")),
-        })
-    }
-
-    pub(super) fn matches(&self, record: &HistoryRecord) -> bool {
-        let object = record.object();
-        let has_name = |record: &ChangeRecord| record.name.to_lowercase().contains(&self.object);
-        let has_change = |is_change: fn(&ChangeRecord) -> bool| object.is_some_and(is_change);
-        // A change of the whole directory has no object, so a filter by change or name drops it.
-        (self.author.is_empty() || self.matches_author(record.stamp()))
-            && self.kind.is_none_or(|is_kind| is_kind(record))
-            && self.change.is_none_or(has_change)
-            && (self.object.is_empty() || object.is_some_and(has_name))
-    }
-
-    fn matches_author(&self, stamp: &ChangeMetadata) -> bool {
-        if self.author == ChangeMetadata::SERVER_LABEL {
-            return stamp.is_by_server();
-        }
-        matches!(&stamp.actor, ChangeAuthor::Admin(name) if name.as_str() == self.author)
-            || Some(&stamp.actor) == self.account.as_ref()
-    }
-}
-
-fn condition_for<T>(choices: &[Choice<T>], value: &str) -> Option<fn(&T) -> bool> {
+fn condition_for<T: Copy>(choices: &[Choice<T>], value: &str) -> Option<T> {
     let found = choices.iter().find(|(known, ..)| *known == value);
     found.map(|(.., condition)| *condition)
 }
