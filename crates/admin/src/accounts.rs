@@ -4,3 +4,5 @@ mod calls;
 pub(crate) mod confirmation;
 mod invitation_calls;
 pub mod reserved;
+mod service_calls;
+mod user_calls;

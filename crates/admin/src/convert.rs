@@ -263,7 +263,10 @@ fn set(schema: &Schema, name: &str, text: &str) -> Result<AttributeEdit, Request
     ))
 }
 
-fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, RequestError> {
+pub(crate) fn value(
+    attribute: &SchemaAttribute,
+    text: &str,
+) -> Result<AttributeValue, RequestError> {
     attribute.syntax.parse(text).map_err(|why| match why {
         ValueError::Name(why) if attribute.number == LOGIN_NAME => RequestError::Username(why),
         ValueError::Name(why) => RequestError::FullName(why),
@@ -281,7 +284,7 @@ fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, Requ
 
 /// Removes the password from a gRPC message, so that the message keeps no copy. `None` if the field
 /// is empty.
-fn password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
+pub(crate) fn password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
     take_password(field, ClearTextPassword::parse)
 }
 
@@ -305,7 +308,10 @@ fn take_password(
 
 /// Parses a password hash that another system computed. `None` if the gRPC request has no hash.
 /// Fails if the request also has a clear-text password.
-fn password_hash(clear_text: &str, field: &mut String) -> Result<Option<StoredHash>, RequestError> {
+pub(crate) fn password_hash(
+    clear_text: &str,
+    field: &mut String,
+) -> Result<Option<StoredHash>, RequestError> {
     let hash = std::mem::take(field);
     if hash.is_empty() {
         return Ok(None);
@@ -484,6 +490,14 @@ pub(crate) fn account(shown: &VisibleObject) -> proto::Account {
     }
 }
 
+fn object_kind(kind: ObjectKind) -> proto::ObjectKind {
+    match kind {
+        ObjectKind::User => proto::ObjectKind::User,
+        ObjectKind::Service => proto::ObjectKind::ServiceAccount,
+        ObjectKind::Group => proto::ObjectKind::Group,
+    }
+}
+
 /// Returns the accounts that created an object and last changed it.
 fn actors(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     let stamps = [
@@ -543,6 +557,13 @@ fn address(shown: &VisibleObject, stamp: &ChangeMetadata) -> String {
         Some(address) if shown.addresses => address.to_string(),
         Some(_) | None => String::new(),
     }
+}
+
+/// Converts a timestamp, to the millisecond. `None` if it is malformed or before 1970.
+pub(crate) fn parse_time(timestamp: Timestamp) -> Option<Time> {
+    let ms = u64::try_from(timestamp.nanos).ok()? / 1_000_000;
+    let whole_ms = u64::try_from(timestamp.seconds).ok()?.checked_mul(1_000)?;
+    (ms < 1_000).then(|| Time(whole_ms).after(ms))
 }
 
 pub(crate) fn timestamp(time: Time) -> Timestamp {

@@ -2,3 +2,4 @@
 
 pub mod calls;
 mod deleted_calls;
+mod search_calls;

@@ -4,8 +4,8 @@ use quorid_api::proto::{
     self, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest, GetAccountRequest,
     ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest,
 };
-use quorid_directory::{InvalidSearchFilter, ObjectSelector};
-use quorid_service::LoginCredentials;
+use quorid_directory::{InvalidSearchFilter, ObjectKind, ObjectSelector};
+use quorid_service::{AccountCursor, ListPage, LoginCredentials, VisibleObject};
 
 use crate::{
     call::{Call, CallResult},
@@ -70,17 +70,40 @@ impl Call<'_> {
         self,
         request: ListAccountsRequest,
     ) -> CallResult<ListAccountsResponse> {
-        let size = convert::page_size(request.page_size)?;
-        let after = pages::ACCOUNTS.start(&request.page_token)?;
-        let consistency = convert::consistency(request.read)?;
-        let kinds = convert::kinds(request.kinds)?;
+        let page = self.account_page(
+            convert::kinds(request.kinds)?,
+            &request.filter,
+            request.page_size,
+            &request.page_token,
+            request.read,
+            convert::account,
+        );
+        Ok(page.await?.map(|page| ListAccountsResponse {
+            accounts: page.items,
+            next_page_token: pages::ACCOUNTS.token(page.next),
+        }))
+    }
+
+    /// Returns a page of the accounts that match a filter, each converted by `message`.
+    pub(super) async fn account_page<T>(
+        self,
+        kinds: &'static [ObjectKind],
+        filter: &str,
+        page_size: i32,
+        page_token: &str,
+        read: Option<proto::ReadOptions>,
+        message: fn(&VisibleObject) -> T,
+    ) -> CallResult<ListPage<T, AccountCursor>> {
+        let size = convert::page_size(page_size)?;
+        let after = pages::ACCOUNTS.start(page_token)?;
+        let consistency = convert::consistency(read)?;
         let mut schema = self.service.objects().schema();
         // This server's schema may be out of date. Most built-in attributes yield their name to a
         // custom attribute of the same name, so read a fresh schema if the filter mentions one.
         let may_be_shadowed = schema
             .rows()
             .iter()
-            .any(|row| row.number.yields_name() && request.filter.contains(&*row.name));
+            .any(|row| row.number.yields_name() && filter.contains(&*row.name));
         if may_be_shadowed {
             schema = self
                 .service
@@ -88,7 +111,7 @@ impl Call<'_> {
                 .fresh_schema(self.caller, consistency)
                 .await?;
         }
-        let filter = match convert::filter(&schema, &request.filter) {
+        let filter = match convert::filter(&schema, filter) {
             // The unknown attribute may have just been defined, so retry with a fresh schema.
             Err(RequestError::Filter(InvalidSearchFilter::Attribute(_))) => {
                 let schema = self
@@ -96,26 +119,20 @@ impl Call<'_> {
                     .objects()
                     .fresh_schema(self.caller, consistency)
                     .await?;
-                convert::filter(&schema, &request.filter)?
+                convert::filter(&schema, filter)?
             }
             parsed => parsed?,
         };
-        let service = self.service;
-        let page = service
-            .objects()
-            .list(
-                self.caller,
-                (after, size),
-                kinds,
-                filter,
-                consistency,
-                convert::account,
-            )
-            .await?;
-        Ok(page.map(|page| ListAccountsResponse {
-            accounts: page.items,
-            next_page_token: pages::ACCOUNTS.token(page.next),
-        }))
+        let objects = self.service.objects();
+        let page = objects.list(
+            self.caller,
+            (after, size),
+            kinds,
+            filter,
+            consistency,
+            message,
+        );
+        Ok(page.await?)
     }
 
     pub(crate) async fn create_account(

@@ -7,7 +7,7 @@ use quorid_directory::{
 };
 use quorid_service::VisibleChange;
 
-use super::timestamp;
+use super::{object_kind, timestamp};
 
 /// Converts a change record to a gRPC message.
 #[must_use]
@@ -116,6 +116,7 @@ fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto:
     proto::Change {
         name,
         display_name,
+        kind: proto::ObjectKind::Directory.into(),
         done: done.into(),
         attributes,
         password: change::Password::Kept.into(),
@@ -159,6 +160,7 @@ fn object_change(
     };
     proto::Change {
         done: change_kind(record.change_kind).into(),
+        kind: object_kind(record.kind).into(),
         name: name(record.kind, &record.id),
         id: record.id.to_string(),
         display_name: record.name.clone(),
@@ -172,6 +174,7 @@ fn object_change(
                 id: change.member.to_string(),
                 display_name: display_name.clone(),
                 added: change.added,
+                kind: object_kind(change.kind).into(),
             })
             .collect(),
         groups_left: groups(false),

@@ -4,7 +4,7 @@ use quorid_api::proto::{self, deleted_object, restore_response};
 use quorid_directory::ObjectKind;
 use quorid_service::{ReservedUsername, VisibleObject, VisibleTombstone};
 
-use super::{account, group, timestamp};
+use super::{account, group, object_kind, timestamp};
 
 /// Converts a deleted account or group to a gRPC message.
 pub(crate) fn deleted_object(deleted: &VisibleTombstone) -> proto::DeletedObject {
@@ -23,6 +23,7 @@ pub(crate) fn deleted_object(deleted: &VisibleTombstone) -> proto::DeletedObject
         delete_address: super::address(shown, stamp),
         restorable_until: Some(timestamp(deleted.until)),
         revision: deleted.revision.0,
+        summary: Some(summary(shown)),
     }
 }
 
@@ -35,6 +36,15 @@ pub(crate) fn restored(shown: &VisibleObject) -> proto::RestoreResponse {
             }
             ObjectKind::Group => restore_response::Object::Group(group(shown)),
         }),
+        summary: Some(summary(shown)),
+    }
+}
+
+fn summary(shown: &VisibleObject) -> proto::ObjectSummary {
+    proto::ObjectSummary {
+        kind: object_kind(shown.object.kind).into(),
+        id: shown.object.id.to_string(),
+        name: shown.object.name().to_owned(),
     }
 }
 

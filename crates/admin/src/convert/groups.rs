@@ -9,7 +9,7 @@ use quorid_service::{ChangeRequest, CreateRequest, GroupMember, VisibleObject};
 
 use super::{
     RequestError, account_name, address, edit, escaped, expected_version, initial_edits,
-    other_attributes, posix_number_edit, referenced, request_id, set, timestamp,
+    object_kind, other_attributes, posix_number_edit, referenced, request_id, set, timestamp,
 };
 
 /// Converts a gRPC request to create a group.
@@ -183,5 +183,7 @@ pub(crate) fn member(member: &GroupMember) -> proto::Member {
         login_name: username,
         group_name,
         end_time: member.end.map(timestamp),
+        kind: object_kind(member.kind).into(),
+        display_name: member.name.clone(),
     }
 }

@@ -108,6 +108,13 @@ pub(crate) const HISTORY: PageTokenFormat<ObjectHistoryCursor> = PageTokenFormat
     },
 };
 
+/// The position in a search of the history is the newest revision that is left to examine.
+pub(crate) const CHANGES: PageTokenFormat<Revision> = PageTokenFormat {
+    list: 20,
+    encode: |until| until.0.to_be_bytes().to_vec(),
+    decode: |until| Some(Revision(u64::from_be_bytes(until.try_into().ok()?))),
+};
+
 pub(crate) const DELETED: PageTokenFormat<ObjectId> = PageTokenFormat {
     list: 5,
     encode: |id| id.as_bytes().to_vec(),

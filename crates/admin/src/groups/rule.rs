@@ -36,7 +36,7 @@ pub struct Plan {
     /// A consequence of the rule that its author may not expect.
     pub warning: Option<&'static str>,
     group_id: String,
-    change: UpdateGroup,
+    pub(super) change: UpdateGroup,
 }
 
 impl Plan {
@@ -120,6 +120,11 @@ impl Plan {
     /// is complete on return.
     pub async fn run(&self, client: &Client) -> Result {
         client.update_group(self.change.clone()).await?;
+        self.update_members(client).await
+    }
+
+    /// Adds and removes the members, after the rule was stored.
+    pub(super) async fn update_members(&self, client: &Client) -> Result {
         let member = |name: &String| MemberName::Account(AccountName::Login(name.clone()));
         let members = MemberChanges {
             add: self.joining.iter().map(member).collect(),

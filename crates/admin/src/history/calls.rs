@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use futures_util::stream;
 use quorid_api::proto::{
-    self, GetChangeRequest, ListChangesRequest, ListChangesResponse, ListHistoryRequest,
-    ListHistoryResponse, RevertChangeRequest, WatchChangesRequest, WatchChangesResponse,
+    self, GetChangeRequest, ListChangesRequest, ListChangesResponse, ListGroupHistoryRequest,
+    ListHistoryRequest, ListHistoryResponse, RevertChangeRequest, WatchChangesRequest,
+    WatchChangesResponse,
 };
 use quorid_directory::Revision;
 use quorid_frontend::Frontend;
@@ -95,6 +96,20 @@ impl Call<'_> {
             next_page_token: pages::HISTORY.token(page.next),
             older_are_gone: page.is_truncated,
         }))
+    }
+
+    pub(crate) async fn list_group_history(
+        self,
+        request: ListGroupHistoryRequest,
+    ) -> CallResult<ListHistoryResponse> {
+        convert::group_name(&request.name)?;
+        self.list_history(ListHistoryRequest {
+            name: request.name,
+            page_size: request.page_size,
+            page_token: request.page_token,
+            read: request.read,
+        })
+        .await
     }
 
     pub(crate) async fn revert_change(

@@ -2,7 +2,8 @@
 
 use quorid_api::proto::{
     FreeNameRequest, ListDeletedRequest, ListDeletedResponse, ListReservedNamesRequest,
-    ListReservedNamesResponse, PurgeRequest, RestoreRequest, RestoreResponse,
+    ListReservedNamesResponse, PurgeGroupRequest, PurgeRequest, RestoreGroupRequest,
+    RestoreRequest, RestoreResponse,
 };
 
 use crate::{
@@ -41,6 +42,15 @@ impl Call<'_> {
         Ok(restored.map(|shown| convert::restored(&shown)))
     }
 
+    pub(crate) async fn restore_group(
+        self,
+        request: RestoreGroupRequest,
+    ) -> CallResult<RestoreResponse> {
+        let RestoreGroupRequest { name, request_id } = request;
+        convert::group_name(&name)?;
+        self.restore(RestoreRequest { name, request_id }).await
+    }
+
     pub(crate) async fn purge(self, request: PurgeRequest) -> CallResult<()> {
         let target = convert::object_name(&request.name)?;
         let id = convert::request_id(&request.request_id)?;
@@ -50,6 +60,12 @@ impl Call<'_> {
             .purge(self.caller, target, id)
             .await?
             .map(drop))
+    }
+
+    pub(crate) async fn purge_group(self, request: PurgeGroupRequest) -> CallResult<()> {
+        let PurgeGroupRequest { name, request_id } = request;
+        convert::group_name(&name)?;
+        self.purge(PurgeRequest { name, request_id }).await
     }
 
     pub(crate) async fn list_reserved_names(

@@ -497,6 +497,7 @@ mod tests {
                 id: "0200".to_owned(),
                 display_name: "staff".to_owned(),
                 added: true,
+                ..MemberChange::default()
             }],
             tokens: vec![TokenChange {
                 id: "3f9c".to_owned(),

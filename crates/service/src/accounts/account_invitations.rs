@@ -164,6 +164,21 @@ impl AccountInvitations<'_> {
         Ok(invitation_obstacle(&view, service.time(), &principal, account, resend)?.is_none())
     }
 
+    /// Returns the reason why the client could not invite an account, which need not exist yet.
+    pub async fn obstacle(
+        self,
+        caller: &Caller,
+        account: &DirectoryObject,
+    ) -> Result<Option<InvitationObstacle>, ServiceError> {
+        let principal = self.inviter(caller).await?;
+        let view = self.service.node.read()?;
+        let now = self.service.time();
+        let resend = false;
+        Ok(invitation_obstacle(
+            &view, now, &principal, account, resend,
+        )?)
+    }
+
     /// Lists invitations, for the help desk, user managers and admins.
     pub async fn list(
         self,

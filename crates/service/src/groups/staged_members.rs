@@ -38,8 +38,8 @@ const OPEN_IDLE_MAX_MS: u64 = 60_000;
 
 impl Groups<'_> {
     /// Whether the members of an operation are staged. Those of a request with a UUID never are,
-    /// because it identifies one command. Only gRPC has such ids, and its messages are limited to
-    /// 64 KiB. An idempotency key identifies the commit.
+    /// because it identifies one command. Only the API has such ids, and it limits the size of its
+    /// requests. An idempotency key identifies the commit.
     pub(crate) fn needs_staging(
         self,
         request: Option<RequestId>,

@@ -4,9 +4,10 @@
 //! verifier that was computed elsewhere.
 
 use quorid_directory::{
-    Action, AttributeEdit, DirectoryObject, FeatureLevel, HashChange, LOGIN_NAME, ObjectId,
-    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId,
-    Schema, SchemaViolation, TOKEN_FORMAT, app::App, is_oauth_client,
+    Action, AttributeEdit, DirectoryHistoryReader as _, DirectoryObject, Effect, FeatureLevel,
+    HashChange, LOGIN_NAME, ObjectChangeKind, ObjectChangeSummary, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Schema,
+    SchemaViolation, StateView as _, TOKEN_FORMAT, app::App, is_oauth_client,
 };
 use quorid_runtime::{access::AccessDenied, seams::BoxFuture};
 use quorid_state::ReadView;
@@ -327,6 +328,43 @@ impl<'a> Objects<'a> {
             result.last_login = visibility.last_login(&view, id)?;
         }
         AtRevision::read_from(&view, result)
+    }
+
+    /// Returns the object that a request is about to change or delete. An account of another kind is
+    /// not found.
+    ///
+    /// A retry gets the object as its first attempt found it. Edits that are derived from the object
+    /// are thus the same again, which they must be for the request to count as a retry.
+    pub async fn before_request(
+        self,
+        caller: &Caller,
+        kind: ObjectKind,
+        selector: &ObjectSelector,
+        request: Option<RequestId>,
+    ) -> Result<VisibleObject, ServiceError> {
+        let consistency = ReadConsistency::Linearizable;
+        let (view, visibility) = self.service.authorize_reader(caller, consistency).await?;
+        if let Some(request) = request
+            && let Some(outcome) = view.outcome(&request)?
+            && let Ok(Effect::Object(change)) = outcome.result
+            && change.change_kind != ObjectChangeKind::Created
+            && change.kind == kind
+        {
+            // A request that changed nothing has no record.
+            let record = view.change(outcome.revision)?;
+            let previous = record.and_then(|record| record.previous);
+            let version = previous.unwrap_or(change.version);
+            let object = view.object_after_change(&ObjectChangeSummary { version, ..change })?;
+            if visibility.shows_object(kind, &object.id) {
+                return Ok(visibility.show(object));
+            }
+        }
+        let object = find_existing(&view, &visibility, selector)?;
+        if object.kind != kind {
+            let object = selector.clone();
+            return or_rejected(&view, Err(Rejection::NotFound { object }));
+        }
+        Ok(visibility.show(object))
     }
 
     /// Returns the account whose password is changed; `None` if there is no such account.

@@ -9,7 +9,7 @@ use std::{
 
 use quorid_api::{
     AttributeChange, Change,
-    proto::{EndChange, MemberChange, TokenChange, change},
+    proto::{self, EndChange, MemberChange, TokenChange, change},
 };
 use quorid_directory::{
     AttributeValue, ChangeRecord, DirectoryRecord, DirectoryWideChange, HistoryRecord,
@@ -265,6 +265,7 @@ fn told_of_directory(revision: u64, record: &DirectoryRecord) -> Change {
             .address()
             .map(ToString::to_string)
             .unwrap_or_default(),
+        kind: proto::ObjectKind::Directory.into(),
         done: done.into(),
         name,
         display_name,
@@ -291,6 +292,11 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
         ObjectKind::User | ObjectKind::Service => format!("accounts/{id}"),
         ObjectKind::Group => format!("groups/{id}"),
     };
+    let kind = |kind| match kind {
+        ObjectKind::User => proto::ObjectKind::User,
+        ObjectKind::Service => proto::ObjectKind::ServiceAccount,
+        ObjectKind::Group => proto::ObjectKind::Group,
+    };
     let texts = |values: &[AttributeValue]| values.iter().map(ToString::to_string).collect();
     Change {
         revision,
@@ -309,6 +315,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
             ObjectChangeKind::Purged => change::Done::Purged,
         }
         .into(),
+        kind: kind(record.kind).into(),
         name: name(record.kind, &record.id),
         id: record.id.to_string(),
         display_name: record.name.clone(),
@@ -335,6 +342,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
                 id: member.member.to_string(),
                 display_name: String::new(),
                 added: member.added,
+                kind: kind(member.kind).into(),
             })
             .collect(),
         groups_left,

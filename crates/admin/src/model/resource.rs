@@ -1,0 +1,140 @@
+//! The calls that users, service accounts and groups share as typed resources.
+
+use prost_types::Struct;
+use quorid_api::proto::ReadOptions;
+use quorid_directory::{
+    DISABLED, GROUP_NAME, LOGIN_NAME, ObjectKind, ObjectSelector, REAL_NAME, Rejection,
+};
+use quorid_service::{
+    ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups, PasswordChange,
+    ServiceError, VisibleObject,
+};
+
+use super::{attributes::to_struct, patch::Patch};
+use crate::{
+    call::{Call, CallResult},
+    convert,
+    status::RequestError,
+};
+
+impl Call<'_> {
+    pub(crate) async fn get_resource(
+        self,
+        kind: ObjectKind,
+        name: &str,
+        read: Option<ReadOptions>,
+    ) -> CallResult<ObjectWithParentGroups> {
+        let object = selector(kind, name)?;
+        let consistency = convert::consistency(read)?;
+        let objects = self.service.objects();
+        let with_groups = true;
+        let found = objects
+            .get(self.caller, &object, with_groups, consistency)
+            .await?;
+        if found.value.shown.object.kind != kind {
+            let missing = Rejection::NotFound { object };
+            return Err(ServiceError::rejected(missing, found.revision).into());
+        }
+        Ok(found)
+    }
+
+    pub(crate) async fn create_resource(
+        self,
+        kind: ObjectKind,
+        mut patch: Patch,
+        members: Vec<ObjectSelector>,
+        request_id: &str,
+    ) -> CallResult<VisibleObject> {
+        let request = convert::request_id(request_id)?;
+        let (password, verifier) = match patch.take_password()? {
+            PasswordChange::Set(password) => (Some(password), None),
+            PasswordChange::SetVerifier(hash) => (None, Some(hash)),
+            PasswordChange::Keep | PasswordChange::Remove => (None, None),
+        };
+        let schema = self
+            .schema_with(patch.attribute_names().into_iter())
+            .await?;
+        let new = CreateRequest {
+            kind,
+            edits: patch.edits(&schema, None)?,
+            members,
+            password,
+            verifier,
+            request,
+        };
+        Ok(self.service.objects().create(self.caller, new).await?)
+    }
+
+    pub(crate) async fn update_resource(
+        self,
+        kind: ObjectKind,
+        name: &str,
+        mut patch: Patch,
+        request_id: &str,
+    ) -> CallResult<VisibleObject> {
+        let target = selector(kind, name)?;
+        let request = convert::request_id(request_id)?;
+        let expected_version = convert::expected_version(&patch.etag)?;
+        let password = patch.take_password()?;
+        let objects = self.service.objects();
+        let before = objects
+            .before_request(self.caller, kind, &target, request)
+            .await?;
+        // A change without edits is still proposed, to check the permissions and the etag.
+        let edits = patch.edits(&before.schema, Some(&before.object))?;
+        let change = ChangeRequest {
+            expected_version,
+            password,
+            request,
+            ..ChangeRequest::new(target, edits)
+        };
+        Ok(objects.modify(self.caller, change).await?)
+    }
+
+    pub(crate) async fn delete_resource(
+        self,
+        kind: ObjectKind,
+        name: &str,
+        etag: &str,
+        request_id: &str,
+    ) -> CallResult<()> {
+        let deletion = DeleteRequest {
+            target: selector(kind, name)?,
+            expected_version: convert::expected_version(etag)?,
+            current_password: None,
+            request: convert::request_id(request_id)?,
+        };
+        let objects = self.service.objects();
+        // This fails for an account of the other kind.
+        objects
+            .before_request(self.caller, kind, &deletion.target, deletion.request)
+            .await?;
+        Ok(objects.delete(self.caller, deletion).await?.map(drop))
+    }
+
+    /// In a dry run, clears the etag and the ID of a new object. The real call would return others.
+    pub(crate) fn clear_provisional(self, etag: &mut String, new_id: Option<&mut String>) {
+        if self.caller.dry_run {
+            etag.clear();
+            new_id.into_iter().for_each(String::clear);
+        }
+    }
+}
+
+fn selector(kind: ObjectKind, name: &str) -> Result<ObjectSelector, RequestError> {
+    if kind.is_account() {
+        convert::account_name(name)
+    } else {
+        convert::group_name(name)
+    }
+}
+
+/// The attributes of an object that have no field of their own.
+pub(crate) fn attributes(shown: &VisibleObject) -> Struct {
+    let attributes = shown.object.attributes.iter();
+    to_struct(
+        attributes
+            .filter(|(number, _)| ![LOGIN_NAME, REAL_NAME, GROUP_NAME, DISABLED].contains(number))
+            .filter_map(|(number, values)| Some((shown.schema.by_number(*number)?, &values[..]))),
+    )
+}
