@@ -19,6 +19,7 @@ pub mod cluster;
 mod convert;
 pub mod document;
 mod error;
+pub mod export;
 mod files;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;

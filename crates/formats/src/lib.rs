@@ -45,7 +45,7 @@ pub use self::late_attributes::is_appended;
 pub use self::options::ReadOptions;
 pub use self::presets::Preset;
 use self::text::TextDecodingReader;
-pub use self::values::with_text_mark;
+pub use self::values::{csv_line, with_text_mark};
 
 /// Columns of an exported file that servers compute, so an import ignores them. `password` is not
 /// among them, because exports do not contain it.

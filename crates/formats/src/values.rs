@@ -95,6 +95,15 @@ pub(super) fn account_expires(text: &str) -> Result<Option<String>, String> {
     Ok((ticks > 0 && ms < NEVER_MS).then(|| Time(ms).to_string()))
 }
 
+/// Formats a line of CSV, with values escaped so that spreadsheets do not run them as formulas.
+pub fn csv_line(values: &[impl AsRef<str>]) -> Vec<u8> {
+    const MEMORY: &str = "memory takes what is written to it";
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    let cells = values.iter().map(|value| with_text_mark(value.as_ref()));
+    writer.write_record(cells).expect(MEMORY);
+    writer.into_inner().expect(MEMORY)
+}
+
 #[cfg(test)]
 mod tests {
     use quorid_directory::Schema;

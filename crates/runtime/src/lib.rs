@@ -13,6 +13,7 @@ pub mod http_client;
 pub mod revoked;
 pub mod seams;
 pub mod source;
+pub mod terminal;
 pub mod timeout;
 pub mod traces;
 pub mod turns;

@@ -1,37 +1,21 @@
 //! `quorid export`: writes all accounts to a file that can be imported again.
 
-mod entries;
-mod extras;
-mod groups;
-mod report;
-
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    pin::pin,
-};
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use entries::{ExportCounts, LdifExporter};
-use extras::{Cell, Extra, Extras};
-use futures_util::TryStreamExt as _;
-pub(crate) use groups::with_members;
 use indicatif::ProgressBar;
-use quorid_admin::document::export;
-use quorid_api::{Attribute, Read};
-use quorid_directory::Schema;
-use quorid_formats::{AccountFileFormat, is_read_only_attribute};
-use serde::Serialize;
+use quorid_admin::{
+    document,
+    export::{self, Counts, Extra, Sink},
+};
+use quorid_formats::AccountFileFormat;
+use quorid_runtime::seams::{Clock as _, SystemClock};
 
-use crate::{
-    commands::schema,
-    shared::{
-        consistency::ConsistencyOptions,
-        context::Context,
-        destination::{CliOutputDestination, csv_line, json_line},
-        errors::{CommandFailure, CommandResult},
-        record::AccountRecord,
-    },
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    context::Context,
+    destination::CliOutputDestination,
+    errors::{CommandFailure, CommandResult},
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -46,18 +30,6 @@ Examples:
 
 An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and MFA secrets
 are not exported: only `quorid backup` saves them.";
-
-/// Number of accounts whose last logins are requested at once.
-const IN_FLIGHT: usize = 64;
-
-/// An account as a line of JSON.
-#[derive(Serialize)]
-struct Line<'a> {
-    #[serde(flatten)]
-    record: AccountRecord,
-    #[serde(flatten)]
-    extras: BTreeMap<&'a str, Cell>,
-}
 
 /// Format of an exported file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -90,7 +62,7 @@ pub(crate) struct ExportFileOptions {
 #[derive(Args, Debug)]
 pub(crate) struct ExportAccountsArgs {
     /// Base DN of an LDIF export: all entries are placed under this DN
-    #[arg(long, value_name = "DN", default_value = "dc=example,dc=org")]
+    #[arg(long, value_name = "DN", default_value = export::DEFAULT_BASE)]
     base: String,
     /// Additional CSV columns or JSON fields, separated by commas
     #[arg(long, value_enum, value_delimiter = ',', value_name = "EXTRA")]
@@ -167,7 +139,10 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
         {
             return Err(CommandFailure::usage("--report writes only CSV"));
         }
-        return report::write(file.out.as_deref(), file.read.read(context)?, context).await;
+        let read = file.read.read(context)?;
+        let mut output = Output::open(file.out.as_deref(), context).await?;
+        export::report(SystemClock.now(), read, &context.client, &mut output).await?;
+        return output.finish(None);
     }
     if !with.is_empty()
         && (file.is_toml() || file.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
@@ -176,7 +151,10 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
         return Err(CommandFailure::usage(why));
     }
     if file.is_toml() {
-        return write_configuration(file.out.as_deref(), context).await;
+        let text = document::export::export(&context.client).await?;
+        let mut output = Output::open(file.out.as_deref(), context).await?;
+        output.add(text.as_bytes())?;
+        return output.finish(None);
     }
     let default_format = if context.out.is_json() {
         AccountFileFormat::Jsonl
@@ -185,114 +163,62 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
     };
     let format = file.format(default_format)?;
     let read = file.read.read(context)?;
-    // CSV and LDIF read the schema linearizably, whatever `--consistency` says.
-    let schema = match format {
-        AccountFileFormat::Csv | AccountFileFormat::Ldif => schema::load_schema(context).await?,
-        AccountFileFormat::Jsonl => schema::read_schema(context, read).await?,
+    let client = &context.client;
+    let mut output = Output::open(file.out.as_deref(), context).await?;
+    let summary = if format == AccountFileFormat::Ldif {
+        let Counts { accounts, groups } = export::ldif(&base, read, client, &mut output).await?;
+        format!("{accounts} accounts and {groups} groups")
+    } else {
+        let is_csv = format == AccountFileFormat::Csv;
+        let count = export::accounts(is_csv, with, read, client, &mut output).await?;
+        format!("{count} accounts")
     };
-    if format == AccountFileFormat::Ldif {
-        let exporter = LdifExporter::new(context, read, schema, &base)?;
-        return write_ldif(file.out.as_deref(), exporter, context).await;
-    }
-    write_accounts(file.out.as_deref(), format, with, schema, read, context).await
+    output.finish(Some(summary))
 }
 
-/// Writes the configuration as TOML, for `quorid apply`.
-async fn write_configuration(path: Option<&Path>, context: &Context) -> CommandResult {
-    let text = export::export(&context.client).await?;
-    let mut destination = CliOutputDestination::overwrite(path).await?;
-    destination.add(text.as_bytes())?;
-    destination.finish().map(drop)
+/// The destination of an export, with a progress indicator.
+pub(crate) struct Output<'a> {
+    destination: CliOutputDestination,
+    progress: ProgressBar,
+    records: u64,
+    context: &'a Context,
 }
 
-async fn write_ldif(
-    path: Option<&Path>,
-    ldif: LdifExporter<'_>,
-    context: &Context,
-) -> CommandResult {
-    let mut destination = CliOutputDestination::overwrite(path).await?;
-    let ExportCounts { accounts, groups } = ldif.write(&mut destination).await?;
-    if let Some(path) = destination.finish()? {
-        let path = path.display();
-        let text = format!("exported {accounts} accounts and {groups} groups to {path}");
-        context.out.note(&text);
+impl<'a> Output<'a> {
+    pub(crate) async fn open(path: Option<&Path>, context: &'a Context) -> CommandResult<Self> {
+        Ok(Self {
+            destination: CliOutputDestination::overwrite(path).await?,
+            progress: ProgressBar::new_spinner(),
+            records: 0,
+            context,
+        })
     }
-    Ok(())
-}
 
-/// Writes all accounts as CSV or JSON Lines. `with` are the extra columns of `--with`.
-async fn write_accounts(
-    path: Option<&Path>,
-    format: AccountFileFormat,
-    with: Vec<Extra>,
-    schema: &'static Schema,
-    read: Read,
-    context: &Context,
-) -> CommandResult {
-    let mut destination = CliOutputDestination::overwrite(path).await?;
-    let is_csv = format == AccountFileFormat::Csv;
-    let extras = &Extras::read(with, is_csv, schema, read, context).await?;
-    let accounts = context
-        .client
-        .accounts(read)
-        .map_ok(|account| async move { Ok((extras.cells(&account).await?, account)) });
-    let mut accounts = pin!(accounts.try_buffered(IN_FLIGHT));
-    let progress = ProgressBar::new_spinner();
-    let mut count = 0;
-    if is_csv {
-        let mut columns = AccountRecord::columns(schema);
-        columns.extend(extras.columns());
-        destination.add(&csv_line(&columns))?;
-    }
-    while let Some((cells, mut account)) = accounts.try_next().await? {
-        let is_exported = |attribute: &Attribute| !is_read_only_attribute(schema, &attribute.name);
-        account.attributes.retain(is_exported);
-        let record = AccountRecord::from(account);
-        let line = if is_csv {
-            let mut values = record.values(schema);
-            values.extend(cells.into_iter().map(Cell::into_text));
-            csv_line(&values)
-        } else {
-            let extras = extras.columns().zip(cells).collect();
-            json_line(&Line { record, extras })?
-        };
-        destination.add(&line)?;
-        count += 1;
-        if count % 1_000 == 0 {
-            progress.set_message(format!("{count} accounts"));
-            progress.tick();
+    /// Completes the export. `summary` says what a file contains, such as `3 groups`.
+    pub(crate) fn finish(self, summary: Option<String>) -> CommandResult {
+        let path = self.destination.finish()?;
+        self.progress.finish_and_clear();
+        if let Some((summary, path)) = summary.zip(path) {
+            let text = format!("exported {summary} to {}", path.display());
+            self.context.out.note(&text);
         }
+        Ok(())
     }
-    let written = destination.finish()?;
-    progress.finish_and_clear();
-    if let Some(path) = written {
-        let text = format!("exported {count} accounts to {}", path.display());
-        context.out.note(&text);
-    }
-    Ok(())
 }
 
-#[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-mod tests {
-    use super::*;
-    use crate::shared::record::tests::account;
+impl Sink for Output<'_> {
+    type Error = CommandFailure;
 
-    #[test]
-    fn csv_quotes_values_and_marks_formulas() {
-        let record = AccountRecord::from(account("=ana", "A \"B\", C"));
-        let line = String::from_utf8(csv_line(&record.values(Schema::builtin()))).unwrap();
-        assert!(
-            line.starts_with("'=ana,\"A \"\"B\"\", C\",") && line.contains(",,0199,2026-"),
-            "{line}"
-        );
-        assert!(line.contains(",true,7,"), "{line}");
+    fn add(&mut self, record: &[u8]) -> CommandResult {
+        self.records += 1;
+        if self.records.is_multiple_of(1_000) {
+            self.progress
+                .set_message(format!("{} records", self.records));
+        }
+        self.destination.add(record)
     }
 
-    #[test]
-    fn json_is_one_line() {
-        let line = json_line(&AccountRecord::from(account("ana", "A\nB"))).unwrap();
-        assert_eq!(line.iter().filter(|byte| **byte == b'\n').count(), 1);
-        assert!(line.ends_with(b"}\n"));
+    fn warn(&mut self, warning: &str) {
+        self.context.out.warn(warning);
     }
 }

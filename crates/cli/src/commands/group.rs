@@ -519,7 +519,7 @@ impl GroupRecord {
         rows.push("group name", &self.group_name);
         rows.attributes(&self.attributes, &self.referenced);
         rows.all("member of", &self.groups);
-        self.stamps.add_to(&mut rows);
+        rows.stamps(&self.stamps);
         rows.push("etag", &self.etag);
         for member in members.into_iter().flatten() {
             let until = member.end_time.map(|end| format!("until {end}"));

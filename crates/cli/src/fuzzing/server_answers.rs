@@ -16,7 +16,7 @@ use crate::{
         status::{self, ClusterMemberStatus},
     },
     shared::{
-        destination::{csv_line, json_line},
+        destination::csv_line,
         errors::CommandFailure,
         record::AccountRecord,
         terminal::{STRONG, to_json},
@@ -71,8 +71,8 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
                 .fold(text, |text, style| text.replace(style, ""));
             assert_harmless(&plain);
             assert_harmless(&json(&record));
-            csv_line(&record.values(Schema::builtin()));
-            json_line(&record).expect("JSON has every text");
+            csv_line(&record.0.values(Schema::builtin()));
+            quorid_admin::export::json_line(&record).expect("JSON has every text");
         }
     }
     Ok(())

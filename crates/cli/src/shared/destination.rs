@@ -11,14 +11,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorid_formats::with_text_mark;
+pub(crate) use quorid_formats::csv_line;
 use quorid_runtime::atomic_file::{AtomicFileError, AtomicFileWriter, partial_path};
-use serde::Serialize;
 use tokio::task::spawn_blocking;
 
 use crate::shared::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    terminal::{stdout_failed, to_json},
+    terminal::stdout_failed,
 };
 
 /// Argument that stands for standard input or standard output in place of a file name.
@@ -172,19 +171,4 @@ impl From<AtomicFileError> for CommandFailure {
             AtomicFileError::Io { error, .. } => Self::write_failed(message, &error),
         }
     }
-}
-
-/// Formats a line of CSV, with values escaped so that spreadsheets do not run them as formulas.
-pub(crate) fn csv_line(values: &[impl AsRef<str>]) -> Vec<u8> {
-    const MEMORY: &str = "memory takes what is written to it";
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    let cells = values.iter().map(|value| with_text_mark(value.as_ref()));
-    writer.write_record(cells).expect(MEMORY);
-    writer.into_inner().expect(MEMORY)
-}
-
-pub(crate) fn json_line(record: &impl Serialize) -> CommandResult<Vec<u8>> {
-    let mut line = to_json(record)?.into_bytes();
-    line.push(b'\n');
-    Ok(line)
 }

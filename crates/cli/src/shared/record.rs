@@ -1,14 +1,17 @@
-//! Fields of an account, as commands show and export them. Also has the formatting of times and
+//! Fields of an account, as commands show them. Also has the formatting of times and
 //! of two-column text that all commands share.
 
 use std::collections::BTreeMap;
 
 use prost_types::Timestamp;
-pub(crate) use quorid_admin::document::authors::author;
-use quorid_api::{Account, Attribute, proto::ReferencedAccount};
-use quorid_directory::{LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
-use quorid_formats::is_appended;
-pub(crate) use quorid_formats::{COMPUTED_COLUMNS, KIND, SERVICE, USER, attributes};
+use quorid_admin::export::record::Record;
+pub(crate) use quorid_admin::{
+    document::authors::author,
+    export::record::{Stamps, by_name, day, time},
+};
+use quorid_api::{Account, proto::ReferencedAccount};
+use quorid_directory::Schema;
+pub(crate) use quorid_formats::{KIND, SERVICE};
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use serde::Serialize;
 
@@ -18,158 +21,29 @@ use crate::shared::{
     terminal::{STRONG, escape},
 };
 
-/// Fields of an account, with the same names as in the API.
+/// An account, as commands show it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct AccountRecord {
-    login_name: String,
-    real_name: String,
-    /// Values of each attribute except the username and the full name, by the name of the
-    /// attribute.
-    attributes: BTreeMap<String, Vec<String>>,
-    /// Usernames of the accounts to which this account's attributes refer. Text output has them in
-    /// place of ids.
-    #[serde(skip)]
-    referenced: Vec<ReferencedAccount>,
-    /// Kind of the account, such as `service`. Empty for a user.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    kind: String,
-    id: String,
-    #[serde(flatten)]
-    stamps: Stamps,
-    has_password: bool,
-    etag: String,
-    /// Names of the account's groups. None if they were not requested.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    groups: Option<Vec<String>>,
-    /// Day of the last login. Empty if none is recorded, or the groups were not requested.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    last_login_day: String,
-}
-
-/// When, by whom and from which IP address an account or group was created and last changed.
-/// Servers leave out details that the client may not see.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Stamps {
-    pub(crate) create_time: String,
-    pub(crate) create_address: String,
-    pub(crate) create_actor: String,
-    pub(crate) update_time: String,
-    pub(crate) update_address: String,
-    pub(crate) update_actor: String,
-    /// The accounts that `create_actor` and `update_actor` refer to.
-    #[serde(skip)]
-    pub(crate) actors: Vec<ReferencedAccount>,
-}
-
-impl Stamps {
-    /// Adds the rows `created` and `changed` to a printed record.
-    pub(crate) fn add_to(&self, rows: &mut Fields) {
-        let created = self.describe(&self.create_time, &self.create_actor, &self.create_address);
-        rows.push("created", &created);
-        let changed = self.describe(&self.update_time, &self.update_actor, &self.update_address);
-        rows.push("changed", &changed);
-    }
-
-    /// Formats `TIME by AUTHOR from ADDRESS`, without the unknown parts. If the author is an
-    /// account, `actor` is `account ID`, and its username is shown if `actors` has it.
-    fn describe(&self, time: &str, actor: &str, address: &str) -> String {
-        let account = self.actors.iter().find(|known| actor.ends_with(&known.id));
-        let username = account.map_or("", |account| account.login_name.as_str());
-        time.to_owned() + &prefixed(" by ", &author(actor, username)) + &prefixed(" from ", address)
-    }
-}
+#[serde(transparent)]
+pub(crate) struct AccountRecord(pub(crate) Record);
 
 impl From<Account> for AccountRecord {
     fn from(account: Account) -> Self {
-        Self {
-            login_name: account.login_name,
-            real_name: account.real_name,
-            attributes: by_name(account.attributes),
-            referenced: account.referenced,
-            kind: match account.kind.as_str() {
-                USER => String::new(),
-                _ => account.kind,
-            },
-            id: account.id,
-            stamps: Stamps {
-                create_time: time(account.create_time),
-                create_address: account.create_address,
-                create_actor: account.create_actor,
-                update_time: time(account.update_time),
-                update_address: account.update_address,
-                update_actor: account.update_actor,
-                actors: account.actors,
-            },
-            has_password: account.has_password,
-            etag: account.etag,
-            groups: None,
-            last_login_day: time(account.last_login_day),
-        }
+        Self(account.into())
     }
-}
-
-/// Orders the cells of an export row: most attributes, then the `computed` columns such as the id,
-/// then the *appended* attributes. Those were added in later versions, and come last so that the
-/// older columns keep their positions.
-fn in_export_order<'s, T>(
-    schema: &'s Schema,
-    cell: impl Fn(&'s SchemaAttribute) -> T,
-    computed: impl IntoIterator<Item = T>,
-) -> Vec<T> {
-    let leading = attributes(schema).filter(|attribute| !is_appended(attribute));
-    let appended = attributes(schema).filter(|attribute| is_appended(attribute));
-    leading
-        .map(&cell)
-        .chain(computed)
-        .chain(appended.map(&cell))
-        .collect()
 }
 
 impl AccountRecord {
     /// Converts an account that was requested together with its groups.
     pub(crate) fn with_groups(mut account: Account) -> Self {
         let groups = std::mem::take(&mut account.groups);
-        Self {
+        Self(Record {
             groups: Some(groups),
-            ..Self::from(account)
-        }
+            ..account.into()
+        })
     }
 
     pub(crate) fn id(&self) -> &str {
-        &self.id
-    }
-
-    /// Names of the columns in an export of accounts.
-    pub(crate) fn columns(schema: &Schema) -> Vec<&str> {
-        let computed = [KIND].into_iter().chain(COMPUTED_COLUMNS);
-        in_export_order(schema, |attribute| &*attribute.name, computed)
-    }
-
-    /// Values of the account for the columns of an export, [`Self::columns`]. Several values of an
-    /// attribute are lines of one field.
-    pub(crate) fn values(&self, schema: &Schema) -> Vec<String> {
-        let cell = |attribute: &SchemaAttribute| match attribute.number {
-            LOGIN_NAME => self.login_name.clone(),
-            REAL_NAME => self.real_name.clone(),
-            _ => {
-                let values = self.attributes.get(&*attribute.name);
-                values.map_or_else(String::new, |values| values.join("\n"))
-            }
-        };
-        // In the order of `KIND` and `COMPUTED_COLUMNS`.
-        let computed = [
-            self.kind.as_str(),
-            &self.id,
-            &self.stamps.create_time,
-            &self.stamps.create_address,
-            &self.stamps.create_actor,
-            &self.stamps.update_time,
-            &self.stamps.update_address,
-            &self.stamps.update_actor,
-            if self.has_password { "true" } else { "false" },
-            &self.etag,
-        ];
-        in_export_order(schema, cell, computed.map(str::to_owned))
+        &self.0.id
     }
 
     /// Prints the account as a block of text, or as one JSON object with the revision of the
@@ -180,36 +54,24 @@ impl AccountRecord {
 
     /// Formats the account as several lines of text.
     pub(crate) fn to_text(&self) -> String {
+        let record = &self.0;
         let mut rows = Fields::default();
-        rows.push("id", &self.id);
-        rows.push("login name", &self.login_name);
-        let is_user = self.kind.is_empty();
+        rows.push("id", &record.id);
+        rows.push("login name", &record.login_name);
+        let is_user = record.kind.is_empty();
         if is_user {
-            rows.push("real name", &self.real_name);
+            rows.push("real name", &record.real_name);
         } else {
-            rows.push(KIND, &self.kind);
+            rows.push(KIND, &record.kind);
         }
-        rows.attributes(&self.attributes, &self.referenced);
-        rows.all("member of", self.groups.iter().flatten());
-        self.stamps.add_to(&mut rows);
-        rows.push("last login", day(&self.last_login_day));
-        rows.push("password", yes_or_no(self.has_password));
-        rows.push("etag", &self.etag);
+        rows.attributes(&record.attributes, &record.referenced);
+        rows.all("member of", record.groups.iter().flatten());
+        rows.stamps(&record.stamps);
+        rows.push("last login", day(&record.last_login_day));
+        rows.push("password", yes_or_no(record.has_password));
+        rows.push("etag", &record.etag);
         rows.to_text()
     }
-}
-
-/// Converts a list of attributes to a map from the name of each attribute to its values.
-pub(crate) fn by_name(attributes: Vec<Attribute>) -> BTreeMap<String, Vec<String>> {
-    let attributes = attributes.into_iter();
-    attributes
-        .map(|attribute| (attribute.name, attribute.values))
-        .collect()
-}
-
-/// Formats a timestamp of the API. Empty if there is no timestamp.
-pub(crate) fn time(time: Option<Timestamp>) -> String {
-    time.map_or_else(String::new, |time| time.to_string())
 }
 
 /// Formats a time in ms since 1970 in the same way as a timestamp of the API.
@@ -231,11 +93,6 @@ pub(crate) fn optional_time(ms: u64) -> Option<String> {
 pub(crate) fn time_of_seconds(seconds: impl TryInto<i64>) -> String {
     let seconds = seconds.try_into().unwrap_or(i64::MAX);
     Timestamp { seconds, nanos: 0 }.to_string()
-}
-
-/// Date of a formatted time, such as `2026-11-22`.
-pub(crate) fn day(time: &str) -> &str {
-    time.split_once('T').map_or(time, |(day, _)| day)
 }
 
 /// Returns `text`, or `fallback` if the text is empty.
@@ -295,6 +152,33 @@ impl Fields {
         }
     }
 
+    /// Adds the rows `created` and `changed`, as `TIME by AUTHOR from ADDRESS` without the unknown
+    /// parts.
+    pub(crate) fn stamps(&mut self, stamps: &Stamps) {
+        let mut push = |name, time: &str, actor: &str, address: &str| {
+            // If the author is an account, `actor` is `account ID`.
+            let account = stamps
+                .actors
+                .iter()
+                .find(|known| actor.ends_with(&known.id));
+            let username = account.map_or("", |account| account.login_name.as_str());
+            let by = prefixed(" by ", &author(actor, username));
+            self.push(name, &format!("{time}{by}{}", prefixed(" from ", address)));
+        };
+        push(
+            "created",
+            &stamps.create_time,
+            &stamps.create_actor,
+            &stamps.create_address,
+        );
+        push(
+            "changed",
+            &stamps.update_time,
+            &stamps.update_actor,
+            &stamps.update_address,
+        );
+    }
+
     /// Adds the attributes of an account or group to the printed record, in the order of the
     /// schema, then those that only a newer server knows. References to accounts are shown as
     /// usernames, if these are known.
@@ -333,10 +217,14 @@ impl Fields {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
+    use quorid_admin::export::json_line;
+    use quorid_api::Attribute;
+    use quorid_formats::csv_line;
+
     use super::*;
 
-    pub(crate) fn account(username: &str, full_name: &str) -> Account {
+    fn account(username: &str, full_name: &str) -> Account {
         Account {
             name: "accounts/0199".to_owned(),
             id: "0199".to_owned(),
@@ -442,7 +330,7 @@ pub(crate) mod tests {
         let record = AccountRecord::from(with_attributes());
         let json = serde_json::to_value(&record).expect("a record is JSON");
         let schema = Schema::builtin();
-        let (columns, values) = (AccountRecord::columns(schema), record.values(schema));
+        let (columns, values) = (Record::columns(schema), record.0.values(schema));
         assert_eq!(columns.len(), values.len());
         for (column, value) in columns.into_iter().zip(values) {
             let in_json = match (json.get(column), json["attributes"].get(column)) {
@@ -456,6 +344,24 @@ pub(crate) mod tests {
             };
             assert_eq!(in_json, value, "{column}");
         }
+    }
+
+    #[test]
+    fn csv_quotes_values_and_marks_formulas() {
+        let record = Record::from(account("=ana", "A \"B\", C"));
+        let line = String::from_utf8(csv_line(&record.values(Schema::builtin()))).expect("text");
+        assert!(
+            line.starts_with("'=ana,\"A \"\"B\"\", C\",") && line.contains(",,0199,2026-"),
+            "{line}"
+        );
+        assert!(line.contains(",true,7,"), "{line}");
+    }
+
+    #[test]
+    fn json_is_one_line() {
+        let line = json_line(&Record::from(account("ana", "A\nB"))).expect("text");
+        assert_eq!(line.iter().filter(|byte| **byte == b'\n').count(), 1);
+        assert!(line.ends_with(b"}\n"));
     }
 
     #[test]

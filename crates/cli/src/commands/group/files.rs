@@ -1,22 +1,12 @@
 //! `quorid group export`: writes all groups with their members to a file. Also the examples of
 //! `quorid group import`.
 
-use std::pin::pin;
-
-use futures_util::StreamExt as _;
-use quorid_directory::Schema;
-use quorid_formats::{AccountFileFormat, groups::GroupField};
+use quorid_admin::export;
+use quorid_formats::AccountFileFormat;
 
 use crate::{
-    commands::{
-        export::{ExportFileOptions, with_members},
-        schema,
-    },
-    shared::{
-        context::Context,
-        destination::{CliOutputDestination, csv_line, json_line},
-        errors::{CommandFailure, CommandResult},
-    },
+    commands::export::{ExportFileOptions, Output},
+    shared::{context::Context, errors::CommandResult},
 };
 
 pub(super) const EXPORT_EXAMPLES: &str = "\
@@ -46,40 +36,7 @@ If anything is rejected, the rest is still imported and the exit code is 7.";
 pub(super) async fn export(args: ExportFileOptions, context: &Context) -> CommandResult {
     let format = args.format(AccountFileFormat::Jsonl)?;
     let read = args.read.read(context)?;
-    let schema = match format {
-        AccountFileFormat::Csv => schema::load_schema(context).await?,
-        // Each exported line names its attributes, so the custom attributes of the schema are not
-        // needed.
-        AccountFileFormat::Jsonl => Schema::builtin(),
-        AccountFileFormat::Ldif => {
-            let why = "groups cannot be exported alone as LDIF: an LDIF file contains accounts too";
-            return Err(CommandFailure::usage(why).hint("quorid export"));
-        }
-    };
-    let fields: Vec<_> = GroupField::all(schema).collect();
-    let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
-    if format == AccountFileFormat::Csv {
-        let names: Vec<_> = fields.iter().map(|field| field.name()).collect();
-        destination.add(&csv_line(&names))?;
-    }
-    let mut groups = pin!(context.client.groups(read));
-    let mut count = 0;
-    while let Some(group) = groups.next().await {
-        let Some(line) = with_members(group?, read, context).await? else {
-            continue;
-        };
-        destination.add(&match format {
-            AccountFileFormat::Csv => {
-                let texts: Vec<_> = fields.iter().map(|field| field.text(&line)).collect();
-                csv_line(&texts)
-            }
-            AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&line)?,
-        })?;
-        count += 1;
-    }
-    if let Some(path) = destination.finish()? {
-        let text = format!("exported {count} groups to {}", path.display());
-        context.out.note(&text);
-    }
-    Ok(())
+    let mut output = Output::open(args.out.as_deref(), context).await?;
+    let count = export::groups(format, read, &context.client, &mut output).await?;
+    output.finish(Some(format!("{count} groups")))
 }

@@ -1,34 +1,32 @@
-//! `quorid export --report`: a list of users for auditors, with all their current memberships.
+//! A list of users for auditors, with all their current memberships.
 
 use std::{
     collections::{BTreeSet, HashMap},
-    path::Path,
     pin::pin,
 };
 
 use futures_util::TryStreamExt as _;
-use quorid_admin::{
-    apps::access::{Query, Table},
-    model::names::{is_set, values},
-};
 use quorid_api::{
-    Account, AccountKinds, Error, GroupName, Read, Reason,
+    Account, AccountKinds, Client, Error as ApiError, GroupName, Read, Reason,
     proto::{AccessQuery, ListAccessRequest},
 };
 use quorid_directory::{
     DEPARTMENT, DISABLED, EXPIRES, HOLDS, Hold, LoginBlock, MAIL, ROLE, SECOND_FACTORS, Schema,
-    TITLE,
+    TITLE, Time,
 };
-use quorid_runtime::seams::{Clock as _, SystemClock};
+use quorid_formats::csv_line;
 
-use super::{IN_FLIGHT, extras::last_login};
+use super::{
+    IN_FLIGHT, Sink,
+    extras::last_login,
+    record::{day, time},
+};
 use crate::{
-    commands::schema,
-    shared::{
-        context::Context,
-        destination::{CliOutputDestination, csv_line},
-        errors::CommandResult,
-        record::{day, time},
+    Result,
+    apps::access::{Query, Table},
+    model::{
+        names::{is_set, values},
+        schema,
     },
 };
 
@@ -64,17 +62,13 @@ struct GroupSummary {
 }
 
 impl Memberships {
-    pub(super) async fn read(
-        schema: &Schema,
-        read: Read,
-        context: &Context,
-    ) -> CommandResult<Self> {
+    pub(super) async fn read(schema: &Schema, read: Read, client: &Client) -> Result<Self> {
         let mut memberships = Self::default();
-        let mut groups = pin!(context.client.groups(read));
+        let mut groups = pin!(client.groups(read));
         while let Some(group) = groups.try_next().await? {
-            let members = context.client.members(GroupName::meant_by(&group.id), read);
+            let members = client.members(GroupName::meant_by(&group.id), read);
             let members: Vec<_> = match members.try_collect().await {
-                Err(Error::Rejected(why)) if why.reason == Reason::GroupNotFound => continue,
+                Err(ApiError::Rejected(why)) if why.reason == Reason::GroupNotFound => continue,
                 members => members?,
             };
             for member in members {
@@ -134,7 +128,13 @@ impl Memberships {
     }
 }
 
-pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> CommandResult {
+/// Writes the report as CSV. The status of each user is evaluated at `now`.
+pub async fn report<S: Sink>(
+    now: Time,
+    read: Read,
+    client: &Client,
+    sink: &mut S,
+) -> Result<(), S::Error> {
     // Check permissions with a one-row access query. A caller who is denied it cannot see statuses
     // and roles, so the report would be wrong.
     let query = Some(AccessQuery {
@@ -145,13 +145,13 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
         query,
         ..ListAccessRequest::default()
     });
-    Table::read(&context.client, permission_probe, 1).await?;
-    let schema = schema::load_schema(context).await?;
-    let memberships = Memberships::read(schema, read, context).await?;
-    let mut destination = CliOutputDestination::overwrite(out).await?;
-    destination.add(&csv_line(&COLUMNS))?;
-    let users = context.client.accounts_of(AccountKinds::Persons, "", read);
-    let users = users.map_ok(async |user| Ok((last_login(&user, read, context).await?, user)));
+    Table::read(client, permission_probe, 1).await?;
+    let schema = &schema::read(client, Read::Linearizable).await?;
+    let memberships = Memberships::read(schema, read, client).await?;
+    sink.add(&csv_line(&COLUMNS))?;
+    let users = client.accounts_of(AccountKinds::Persons, "", read);
+    let users =
+        users.map_ok(|user| async move { Ok((last_login(&user, read, client).await?, user)) });
     let mut users = pin!(users.try_buffered(IN_FLIGHT));
     while let Some((last_login, user)) = users.try_next().await? {
         let joined = |number| values(&user.attributes, &schema.name(number).name).join("; ");
@@ -160,7 +160,7 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
             user.login_name.clone(),
             user.real_name.clone(),
             joined(MAIL),
-            status(&user, schema),
+            status(&user, schema, now),
             joined(DEPARTMENT),
             joined(TITLE),
             groups,
@@ -171,15 +171,15 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
             time(user.create_time),
             user.id.clone(),
         ];
-        destination.add(&csv_line(&cells))?;
+        sink.add(&csv_line(&cells))?;
     }
-    destination.finish().map(drop)
+    Ok(())
 }
 
-fn status(user: &Account, schema: &Schema) -> String {
+fn status(user: &Account, schema: &Schema, now: Time) -> String {
     let values_of = |number| values(&user.attributes, &schema.name(number).name);
     let text = |number| values_of(number).first().map_or("", String::as_str);
-    match LoginBlock::evaluate(text, SystemClock.now()) {
+    match LoginBlock::evaluate(text, now) {
         None if text(EXPIRES).is_empty() => "active".to_owned(),
         None => format!("active (until {})", text(EXPIRES)),
         Some(LoginBlock::Expired) => "expired".to_owned(),

@@ -6,24 +6,18 @@ use std::{
 };
 
 use futures_util::StreamExt as _;
-use quorid_api::{Account, AccountName, Error, Read, Reason};
+use quorid_api::{Account, AccountName, Client, Error as ApiError, Read, Reason};
 use quorid_directory::{ObjectKind, POSIX_NUMBER, Schema, SchemaAttribute};
 use quorid_formats::{
+    SERVICE,
     groups::ParsedGroup,
     ldap::{LdapValueFormat, dn::Dn},
     ldif::LdifWriter,
 };
 use quorid_ldap::LdapTreeLayout;
 
-use crate::{
-    commands::export::with_members,
-    shared::{
-        context::Context,
-        destination::CliOutputDestination,
-        errors::{CommandFailure, CommandResult},
-        record::SERVICE,
-    },
-};
+use super::{Counts, Sink, groups::with_members};
+use crate::{Error, Result};
 
 /// LDAP attribute that OpenLDAP knows only with an additional schema.
 const NEEDS_EXTRA_SCHEMA: &str = "sshPublicKey";
@@ -35,11 +29,11 @@ const POSIX_ATTRIBUTES: [&str; 3] = ["homeDirectory", "loginShell", "gecos"];
 
 /// Writes accounts and groups as LDIF entries below a base DN.
 pub(super) struct LdifExporter<'a> {
-    context: &'a Context,
+    client: &'a Client,
     read: Read,
-    schema: &'static Schema,
+    schema: &'a Schema,
     tree: LdapTreeLayout,
-    /// Buffer for the LDIF text that has not been passed to the destination yet.
+    /// Buffer for the LDIF text that has not been passed to the sink yet.
     text: LdifWriter,
     /// DN of each account that another LDAP entry refers to, by account id. None if the account
     /// does not exist.
@@ -49,28 +43,22 @@ pub(super) struct LdifExporter<'a> {
     services: HashSet<String>,
 }
 
-/// Numbers of exported accounts and groups.
-pub(super) struct ExportCounts {
-    pub(super) accounts: u64,
-    pub(super) groups: u64,
-}
-
 /// Name and value of an LDAP attribute.
 type AttributeLine = (String, String);
 
 impl<'a> LdifExporter<'a> {
     pub(super) fn new(
-        context: &'a Context,
+        client: &'a Client,
         read: Read,
-        schema: &'static Schema,
+        schema: &'a Schema,
         base: &str,
-    ) -> CommandResult<Self> {
+    ) -> Result<Self> {
         let tree = LdapTreeLayout::new(base).map_err(|why| {
             let why = format!("`{base}` is not a distinguished name: {why}");
-            CommandFailure::usage(why).hint("--base dc=example,dc=org")
+            Error::invalid(why).hint("--base dc=example,dc=org")
         })?;
         let mut exporter = Self {
-            context,
+            client,
             read,
             schema,
             tree,
@@ -84,28 +72,25 @@ impl<'a> LdifExporter<'a> {
 
     /// Writes all accounts and then all groups as LDIF. The order matters: the DNs of group members
     /// depend on `services`, which is filled while the accounts are written.
-    pub(super) async fn write(
-        mut self,
-        destination: &mut CliOutputDestination,
-    ) -> CommandResult<ExportCounts> {
+    pub(super) async fn write<S: Sink>(mut self, sink: &mut S) -> Result<Counts, S::Error> {
         let mut account_count = 0;
         let mut group_count = 0;
-        let mut accounts = pin!(self.context.client.accounts(self.read));
+        let mut accounts = pin!(self.client.accounts(self.read));
         while let Some(account) = accounts.next().await {
             self.write_account(&account?).await?;
-            destination.add(&self.text.take())?;
+            sink.add(&self.text.take())?;
             account_count += 1;
         }
-        let mut groups = pin!(self.context.client.groups(self.read));
+        let mut groups = pin!(self.client.groups(self.read));
         while let Some(group) = groups.next().await {
-            if let Some(group) = with_members(group?, self.read, self.context).await? {
+            if let Some(group) = with_members(group?, self.read, self.client, sink).await? {
                 self.write_group(&group).await?;
-                destination.add(&self.text.take())?;
+                sink.add(&self.text.take())?;
                 group_count += 1;
             }
         }
-        destination.add(&self.text.take())?;
-        Ok(ExportCounts {
+        sink.add(&self.text.take())?;
+        Ok(Counts {
             accounts: account_count,
             groups: group_count,
         })
@@ -113,7 +98,7 @@ impl<'a> LdifExporter<'a> {
 
     /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers
     /// need before the entries below them.
-    fn write_parent_entries(&mut self, base: &str) -> CommandResult {
+    fn write_parent_entries(&mut self, base: &str) -> Result {
         // The first component of the base DN decides the object class of its entry.
         let dn = Dn::parse(base).ok();
         let rdn = dn.as_ref().and_then(|dn| dn.parts().first());
@@ -125,7 +110,7 @@ impl<'a> LdifExporter<'a> {
         });
         let (Some(class), Some(rdn)) = (class, rdn) else {
             let why = format!("`{base}` does not begin with dc=, o= or ou=");
-            return Err(CommandFailure::usage(why).hint("--base dc=example,dc=org"));
+            return Err(Error::invalid(why).hint("--base dc=example,dc=org"));
         };
         self.begin_entry(&self.tree.to_string(), &[class]);
         self.text.attribute(&rdn.attribute, &rdn.value);
@@ -145,7 +130,7 @@ impl<'a> LdifExporter<'a> {
         }
     }
 
-    async fn write_account(&mut self, account: &Account) -> CommandResult {
+    async fn write_account(&mut self, account: &Account) -> Result {
         let is_service = account.kind == SERVICE;
         let kind = account_kind(is_service);
         if is_service {
@@ -181,7 +166,7 @@ impl<'a> LdifExporter<'a> {
         Ok(())
     }
 
-    async fn write_group(&mut self, group: &ParsedGroup) -> CommandResult {
+    async fn write_group(&mut self, group: &ParsedGroup) -> Result {
         let attributes = group.attributes.iter();
         let attributes = attributes.map(|(name, values)| (name.as_str(), values.as_slice()));
         let (mut standard, custom) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
@@ -244,7 +229,7 @@ impl<'a> LdifExporter<'a> {
         &mut self,
         kind: ObjectKind,
         attributes: impl Iterator<Item = (&'v str, &'v [String])>,
-    ) -> CommandResult<(Vec<AttributeLine>, Vec<AttributeLine>)> {
+    ) -> Result<(Vec<AttributeLine>, Vec<AttributeLine>)> {
         let mut standard = Vec::new();
         let mut custom = Vec::new();
         for (name, values) in attributes {
@@ -289,7 +274,7 @@ impl<'a> LdifExporter<'a> {
         &mut self,
         definition: &SchemaAttribute,
         value: &str,
-    ) -> CommandResult<Option<String>> {
+    ) -> Result<Option<String>> {
         Ok(match LdapValueFormat::for_syntax(definition.syntax) {
             LdapValueFormat::Flag => Some(value.to_uppercase()),
             // Converts RFC 3339 to LDAP's GeneralizedTime, such as `20270104093000Z`.
@@ -299,17 +284,17 @@ impl<'a> LdifExporter<'a> {
         })
     }
 
-    async fn referenced_dn(&mut self, id: &str) -> CommandResult<Option<String>> {
+    async fn referenced_dn(&mut self, id: &str) -> Result<Option<String>> {
         if let Some(known) = self.referenced.get(id) {
             return Ok(known.clone());
         }
         let name = AccountName::meant_by(id);
-        let dn = match self.context.client.get_account(&name, self.read).await {
+        let dn = match self.client.get_account(&name, self.read).await {
             Ok(account) => {
                 let kind = account_kind(account.kind == SERVICE);
                 Some(self.tree.entry(kind, &account.login_name))
             }
-            Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => None,
+            Err(ApiError::Rejected(why)) if why.reason == Reason::AccountNotFound => None,
             Err(error) => return Err(error.into()),
         };
         self.referenced.insert(id.to_owned(), dn.clone());

@@ -1,4 +1,4 @@
-//! The option `--with` of `quorid export`: groups, MFA methods and last logins.
+//! The optional columns of an export: groups, MFA methods and last logins.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,18 +7,17 @@ use std::{
 
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
-use quorid_admin::model::names::values;
-use quorid_api::{Account, AccountName, Error, Read, Reason};
+use quorid_api::{Account, AccountName, Client, Error as ApiError, Read, Reason};
 use quorid_directory::{SECOND_FACTORS, Schema};
 use quorid_formats::{EXPIRING_GROUPS, LAST_LOGIN_DAY};
 use serde::Serialize;
 
-use super::{report::Memberships, with_members};
-use crate::shared::{context::Context, errors::CommandResult, record::time, terminal::escape};
+use super::{Sink, groups::with_members, record::time, report::Memberships};
+use crate::{Result, model::names::values};
 
 /// Data that an export has only on request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub(super) enum Extra {
+pub enum Extra {
     /// The account's direct, permanent group memberships, which are added on import
     Groups,
     /// The types of MFA methods that the account has
@@ -56,7 +55,7 @@ pub(super) struct Extras<'a> {
     /// Name of the attribute that lists the MFA methods.
     factors_attribute: &'a str,
     read: Read,
-    context: &'a Context,
+    client: &'a Client,
 }
 
 impl<'a> Extras<'a> {
@@ -65,19 +64,20 @@ impl<'a> Extras<'a> {
         is_csv: bool,
         schema: &'a Schema,
         read: Read,
-        context: &'a Context,
-    ) -> CommandResult<Self> {
+        client: &'a Client,
+        sink: &mut impl Sink,
+    ) -> Result<Self> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         if requested.contains(&Extra::Groups) {
-            let mut all = pin!(context.client.groups(read));
+            let mut all = pin!(client.groups(read));
             while let Some(group) = all.try_next().await? {
-                let group = with_members(group, read, context)
+                let group = with_members(group, read, client, sink)
                     .await?
                     .unwrap_or_default();
                 // An import would split the name at `;` and add the members to the wrong groups.
                 if is_csv && group.group_name.contains(';') {
-                    let name = escape(&group.group_name);
-                    context.out.warn(&format!(
+                    let name = &group.group_name;
+                    sink.warn(&format!(
                         "{name}: left out, because `;` separates groups in CSV; use --format jsonl"
                     ));
                     continue;
@@ -90,7 +90,7 @@ impl<'a> Extras<'a> {
         }
         let mut memberships = Memberships::default();
         if requested.contains(&Extra::ExpiringGroups) {
-            memberships = Memberships::read(schema, read, context).await?;
+            memberships = Memberships::read(schema, read, client).await?;
         }
         let factors_attribute = schema
             .by_number(SECOND_FACTORS)
@@ -101,7 +101,7 @@ impl<'a> Extras<'a> {
             memberships,
             factors_attribute,
             read,
-            context,
+            client,
         })
     }
 
@@ -115,7 +115,7 @@ impl<'a> Extras<'a> {
     }
 
     /// Returns an account's extra values, in the order of `columns`.
-    pub(super) async fn cells(&self, account: &Account) -> Result<Vec<Cell>, Error> {
+    pub(super) async fn cells(&self, account: &Account) -> Result<Vec<Cell>, ApiError> {
         let mut cells = Vec::new();
         for extra in &self.requested {
             cells.push(match extra {
@@ -126,7 +126,7 @@ impl<'a> Extras<'a> {
                 Extra::Factors => {
                     Cell::Many(values(&account.attributes, self.factors_attribute).to_vec())
                 }
-                Extra::LastLogin => Cell::One(last_login(account, self.read, self.context).await?),
+                Extra::LastLogin => Cell::One(last_login(account, self.read, self.client).await?),
                 Extra::ExpiringGroups => Cell::Many(self.memberships.expiring(&account.id)),
             });
         }
@@ -138,11 +138,11 @@ impl<'a> Extras<'a> {
 pub(super) async fn last_login(
     account: &Account,
     read: Read,
-    context: &Context,
-) -> Result<String, Error> {
+    client: &Client,
+) -> Result<String, ApiError> {
     let name = AccountName::meant_by(&account.id);
-    match context.client.get_account_with_groups(&name, read).await {
-        Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => Ok(String::new()),
+    match client.get_account_with_groups(&name, read).await {
+        Err(ApiError::Rejected(why)) if why.reason == Reason::AccountNotFound => Ok(String::new()),
         found => Ok(time(found?.last_login_day)),
     }
 }
