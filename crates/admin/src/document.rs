@@ -10,11 +10,13 @@
 //! `exported_from` names.
 
 pub(crate) mod app_attributes;
+pub mod apply;
 pub mod authors;
 pub mod difference;
 mod directory;
 pub mod export;
 pub mod file;
+mod load;
 mod members;
 pub mod migration;
 mod object;

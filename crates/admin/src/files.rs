@@ -6,6 +6,7 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
+use quorid_directory::PresentedToken;
 
 use crate::{Error, Result};
 
@@ -14,6 +15,11 @@ use crate::{Error, Result};
 pub trait Files: Sync {
     /// Returns the text of a file.
     fn read(&self, path: &Path) -> io::Result<String>;
+
+    /// Returns the content of a binary file. May stop one byte past `bytes_max`.
+    fn read_bytes(&self, path: &Path, _bytes_max: usize) -> io::Result<Vec<u8>> {
+        self.read(path).map(String::into_bytes)
+    }
 
     /// Names a file in a message. `what` is its use, such as `the metadata`.
     fn describe(&self, what: &str, path: &Path) -> String {
@@ -60,5 +66,18 @@ pub(crate) struct NoFiles;
 impl Files for NoFiles {
     fn read(&self, _: &Path) -> io::Result<String> {
         Err(io::ErrorKind::NotFound.into())
+    }
+}
+
+/// Removes the byte order mark and line endings that editors and shells add. Whitespace is trimmed
+/// only from tokens, because it can be part of a password.
+#[must_use]
+pub fn trim_secret(text: &str) -> &str {
+    let text = text
+        .trim_start_matches('\u{feff}')
+        .trim_end_matches(['\r', '\n']);
+    match PresentedToken::parse(text.trim()) {
+        Some(_) => text.trim(),
+        None => text,
     }
 }

@@ -41,6 +41,6 @@ pub use self::{
     cluster::invitation_calls::shared_email,
     convert::change as change_message,
     error::{Error, ErrorKind, Result},
-    files::{Files, Pasted},
+    files::{Files, Pasted, trim_secret},
     local::client,
 };

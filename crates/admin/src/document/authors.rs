@@ -13,7 +13,10 @@ const CHANGES_MAX: u32 = 200;
 const REVISIONS_MAX: u64 = 100_000;
 
 /// Returns the most recent change that can have caused the difference.
-pub async fn last_change(difference: &Difference, client: &Client) -> Result<Option<Change>> {
+pub(super) async fn last_change(
+    difference: &Difference,
+    client: &Client,
+) -> Result<Option<Change>> {
     let mut candidates = Vec::new();
     for object in &difference.histories {
         match client

@@ -1,17 +1,11 @@
 //! `quorid apply`: makes the configuration of the directory equal to a file.
-//!
-//! The setting `whole` declares the file complete, so that what it omits is removed. A *foreign*
-//! file is a whole export of another cluster; what it omits is kept instead. *Leftovers* are
-//! differences that applying never removes, such as an account that was disabled manually.
 
 use std::{path::PathBuf, time::SystemTime};
 
 use clap::Args;
 use quorid_admin::document::{
-    authors,
+    apply::{self, Finding, Mode, Options, Outcome, Report},
     difference::{Action, Difference},
-    file::Document,
-    plan::{Options, Plan, Progress},
 };
 use quorid_api::Change;
 use serde_json::json;
@@ -42,8 +36,6 @@ are added with `quorid import` or via SCIM. If the first line is managed_by = \"
 it, and --prune deletes any that you later remove from the file. If the file sets whole = \"entries\" or
 \"directory\", removing a line revokes whatever that line granted.";
 
-const FOREIGN_FILE_WARNING: &str = "was exported from another cluster, so anything not listed in the file is \
-    kept; to remove unlisted items, delete the file's exported_from line";
 const NO_DIFFERENCES: &str = "the directory matches the file";
 const NEVER_COMPARED: &str =
     "not compared: passwords, tokens, and the users in groups that have no `members` list";
@@ -91,150 +83,87 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
 pub(crate) async fn run_with(
     args: ApplyArgs,
     context: &Context,
-    progress: &mut impl Progress<Error = CommandFailure>,
+    progress: &mut impl Report<Error = CommandFailure>,
 ) -> CommandResult {
-    let (mut document, is_foreign) = read_files(&args, context).await?;
-    if args.prune && document.managed_by.is_none() {
-        return Err(CommandFailure::usage(
-            "--prune deletes only objects that the file owns, but this file has no managed_by \
-             line, so it owns nothing",
-        )
-        .hint("add managed_by = \"git\" as the file's first line"));
+    let mut documents = Vec::new();
+    for path in &args.file {
+        documents.push((format!("`{}`", path.display()), document::read(path)?));
     }
-
-    // Load the secrets and logos that the document names, and compare it with the directory.
-    document::load(&mut document)?;
+    let (mode, caller) = if args.check {
+        (Mode::Check, None)
+    } else if args.dry_run {
+        (Mode::DryRun(&context.draft), context.username().await?)
+    } else {
+        (Mode::Apply, context.username().await?)
+    };
     let options = Options {
+        mode,
         prunes: args.prune,
+        forces: args.force,
+        caller: caller.as_deref(),
         now: SystemTime::now(),
     };
-    let plan = Plan::new(&document, options, &context.client, &LocalFiles).await?;
-    for name in plan.absent_users() {
-        context.out.warn(&format!(
-            "the file lists the user `{name}`, who does not exist"
-        ));
-    }
-    if args.check || document.managed_by.is_some() {
-        context.out.warn_all(plan.uncompared());
-    }
-    if args.check {
-        return check(&plan, &document, is_foreign, context).await;
-    }
-
-    // Validate the plan and report on it. Nothing is changed before `plan.execute`.
-    plan.validate(&context.client).await?;
-    context.out.warn_all(plan.warnings());
-    for difference in plan.leftovers() {
-        context
-            .out
-            .warn(&document::to_text(difference, "not in the file, but kept:"));
-    }
-    if plan.differences().next().is_none() {
-        context.out.note(if plan.leftovers().is_empty() {
-            NO_DIFFERENCES
-        } else {
-            "there is nothing to apply"
-        });
-        return Ok(());
-    }
-    if args.dry_run {
-        plan.differences()
-            .try_for_each(|difference| document::show_planned(difference, context))?;
-        context.out.flush()?;
-        // Collect the changes in the draft, from which their effects on access are previewed.
-        if let Err(error) = plan.draft(&context.client, &context.draft).await {
-            context.note_unknown_effects(&error);
+    match apply::run(documents, options, &context.client, &LocalFiles, progress).await? {
+        Outcome::Done => Ok(()),
+        Outcome::Unchanged { has_leftovers } => {
+            context.out.note(if has_leftovers {
+                "there is nothing to apply"
+            } else {
+                NO_DIFFERENCES
+            });
+            Ok(())
         }
-    }
-
-    // Check for mass removals and admin lockouts before anything is changed. A dry run also gets
-    // here, so that it fails as the real run would.
-    let dangers = plan
-        .dangers(context.username().await?.as_deref(), &context.client)
-        .await?;
-    if document.declares_whole() && !args.force && !dangers.is_empty() {
-        return Err(
-            CommandFailure::input(format!("nothing was changed: {}", dangers.join("; ")))
-                .hint("the same command with --force, if this is intended"),
-        );
-    }
-    context.out.warn_all(&dangers);
-    if args.dry_run {
-        return Ok(());
-    }
-    let executed = plan.execute(&context.client, progress).await;
-    executed.map_err(|failure| {
-        if failure.hints.is_empty() {
-            failure.hint("the same command again; it continues where it stopped")
-        } else {
-            failure
+        Outcome::Checked(check) => conclude(&check, context),
+        Outcome::NeedsForce(why) => {
+            Err(CommandFailure::input(why)
+                .hint("the same command with --force, if this is intended"))
         }
-    })
+        Outcome::Stopped(failure) if failure.hints.is_empty() => {
+            Err(failure.hint("the same command again; it continues where it stopped"))
+        }
+        Outcome::Stopped(failure) => Err(failure),
+    }
 }
 
-/// Reads and merges the files. Also returns whether any of them is a whole export of another
-/// cluster.
-async fn read_files(args: &ApplyArgs, context: &Context) -> CommandResult<(Document, bool)> {
-    let mut document = Document::default();
-    let mut is_foreign = false;
-    for path in &args.file {
-        let name = format!("`{}`", path.display());
-        let mut part = document::read(path)?;
-        if part.is_foreign(&context.client).await? {
-            context.out.warn(&format!("{name} {FOREIGN_FILE_WARNING}"));
-            is_foreign = true;
-            // `--check` removes nothing, so it still compares what the file omits. It must find
-            // drift even after a restore, which gives the cluster a new ID.
-            if !args.check {
-                part.keep_omitted();
-            }
-            // Drop the app options that only the exporting cluster would accept. Despite the
-            // method's name, they are not the leftovers of a plan.
-            part.drop_leftovers();
-        }
-        // Only for an earlier or foreign export: allow the plain HTTP URLs that it contains.
-        part.allow_plain_http(&context.client).await?;
-        document = document.merge(part, &name)?;
-    }
-    Ok((document, is_foreign))
-}
-
-/// Runs `--check`: prints each difference with its author, and fails if there are any.
-async fn check(
-    plan: &Plan<'_>,
-    document: &Document,
-    is_foreign: bool,
-    context: &Context,
-) -> CommandResult {
-    let differences: Vec<_> = plan.differences().chain(plan.leftovers()).collect();
-    for difference in &differences {
-        let change = authors::last_change(difference, &context.client).await?;
-        show_difference(difference, change.as_ref(), context)?;
-    }
-    context.out.flush()?;
-    context.out.note(if document.whole.is_some() {
+/// Ends `--check`, and fails if there are differences.
+fn conclude(check: &apply::Check, context: &Context) -> CommandResult {
+    context.out.note(if check.is_whole {
         NEVER_COMPARED
     } else {
         PARTLY_COMPARED
     });
-    if differences.is_empty() {
+    let Some(why) = check.failure() else {
         context.out.note(NO_DIFFERENCES);
         return Ok(());
-    }
-    let why = format!(
-        "the directory differs from the file; differences: {}",
-        differences.len()
-    );
+    };
     // If only leftovers differ, applying the file would not help.
-    let hint = if plan.differences().next().is_none() {
+    let hint = if check.differences == 0 {
         "change the file, or undo these changes manually"
-    } else if is_foreign {
+    } else if check.is_foreign {
         "the same command without --check; to also reset anything not listed in the file, delete \
          its exported_from line"
     } else {
         "the same command without --check; or change the file"
     };
     Err(CommandFailure::check_failed(Cause::Differs, why).hint(hint))
+}
+
+impl Report for Printer<'_> {
+    fn found(&mut self, finding: Finding<'_>) -> CommandResult {
+        let context = self.0;
+        match finding {
+            Finding::Planned(difference) => document::show_planned(difference, context)?,
+            Finding::Kept(difference) => {
+                let text = document::to_text(difference, "not in the file, but kept:");
+                context.out.warn(&text);
+            }
+            Finding::Drift {
+                difference, cause, ..
+            } => show_difference(difference, cause.as_deref(), context)?,
+            Finding::UnknownEffects(error) => context.note_unknown_effects(&error),
+        }
+        context.out.flush()
+    }
 }
 
 /// Prints a difference together with the change that caused it.

@@ -1,19 +1,14 @@
-//! Reads the file of `quorid apply`, executes its plan, and prints the results.
+//! Reads the file of `quorid apply`, and prints the results of its plan.
 //!
 //! The file is called a *document*. It describes the desired apps, identity providers and other
 //! configuration. Each of its entries has a `place`, which identifies the entry in error messages.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-};
+use std::{io, path::Path};
 
 use quorid_admin::{
     Files as _,
     document::{difference::Difference, file::Document, plan::Progress},
 };
-use quorid_api::Password;
-use quorid_directory::SsoConfiguration;
 use quorid_formats::text::read_text;
 use serde_json::{Value, json};
 
@@ -21,8 +16,7 @@ use crate::shared::{
     app::settings::{change_lines, report_failure},
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    files::{LocalFiles, read_bounded},
-    password,
+    files::LocalFiles,
     terminal::escape,
 };
 
@@ -45,55 +39,6 @@ pub(crate) fn read(path: &Path) -> CommandResult<Document> {
         *file = path.parent().unwrap_or(Path::new("")).join(&file);
     }
     Ok(document)
-}
-
-/// Adds the secrets and the logos from the files that a document names.
-pub(crate) fn load(document: &mut Document) -> CommandResult {
-    for app in &mut document.app {
-        app.value.secret = read_secret(app.value.secret_file.as_ref(), &app.place)?;
-    }
-    for provider in &mut document.provider {
-        provider.value.secret = read_secret(provider.value.secret_file.as_ref(), &provider.place)?;
-    }
-    for target in &mut document.receiver {
-        target.value.secret = read_secret(target.value.secret_file.as_ref(), &target.place)?;
-        target.value.header = read_secret(target.value.header_file.as_ref(), &target.place)?;
-    }
-    for source in &mut document.source {
-        // Unlike a token, a bind password may start or end with a space.
-        let secret = password::from_optional_file(source.value.secret_file.as_deref());
-        source.value.secret = secret.map_err(|failure| failure.after(&source.place))?;
-    }
-    if let Some(email) = &mut document.mail {
-        email.value.secret = read_secret(email.value.secret_file.as_ref(), &email.place)?;
-    }
-    if let Some(backups) = &mut document.backups {
-        backups.value.secret = read_secret(backups.value.secret_file.as_ref(), &backups.place)?;
-    }
-    if let Some(sso) = &mut document.sso {
-        let read = |file: Option<&Path>| file.map(|file| read_logo(file, &sso.place)).transpose();
-        sso.value.image = read(sso.value.logo.as_deref())?;
-        sso.value.dark_image = read(sso.value.dark_logo.as_deref())?;
-    }
-    Ok(())
-}
-
-fn read_logo(file: &Path, place: &str) -> CommandResult<Vec<u8>> {
-    let error_prefix = format!("{place}: cannot read `{}`", file.display());
-    let bytes_max = SsoConfiguration::LOGO_BYTES_MAX;
-    let image = read_bounded(file, bytes_max).or_failure(CommandFailure::input, &error_prefix)?;
-    if image.len() > bytes_max {
-        let why = format!("{error_prefix}: it is larger than {bytes_max} bytes");
-        return Err(CommandFailure::input(why));
-    }
-    Ok(image)
-}
-
-/// Reads the secret in a file, without the white space around it.
-fn read_secret(file: Option<&PathBuf>, place: &str) -> CommandResult<Option<Password>> {
-    let secret = file.map(|file| password::from_file(file)).transpose();
-    let secret = secret.map_err(|failure| failure.after(place))?;
-    Ok(secret.map(|secret| Password::from(secret.reveal().trim())))
 }
 
 /// Prints a change that a real run would make.

@@ -38,6 +38,10 @@ impl Files for LocalFiles {
         read_text(file)
     }
 
+    fn read_bytes(&self, path: &Path, bytes_max: usize) -> io::Result<Vec<u8>> {
+        read_bounded(path, bytes_max)
+    }
+
     fn fetch<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>>> {
         Box::pin(async move {
             let tls = tls().map_err(|error| error.hint(FILE_HINT))?;

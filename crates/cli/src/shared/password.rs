@@ -7,8 +7,8 @@ use std::{
 };
 
 use clap::Args;
+use quorid_admin::trim_secret;
 use quorid_api::Password;
-use quorid_directory::PresentedToken;
 
 use crate::shared::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
@@ -184,18 +184,6 @@ pub(crate) fn from_line(input: &mut impl BufRead) -> CommandResult<Password> {
         .read_line(&mut line)
         .or_cannot_read("the password from standard input")?;
     not_empty(trim_secret(&line).to_owned(), "standard input")
-}
-
-/// Removes the byte order mark and line endings that editors and shells add. Whitespace is trimmed
-/// only from tokens, because it can be part of a password.
-fn trim_secret(text: &str) -> &str {
-    let text = text
-        .trim_start_matches('\u{feff}')
-        .trim_end_matches(['\r', '\n']);
-    match PresentedToken::parse(text.trim()) {
-        Some(_) => text.trim(),
-        None => text,
-    }
 }
 
 fn not_empty(password: String, source: &str) -> CommandResult<Password> {

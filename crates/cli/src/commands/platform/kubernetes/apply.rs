@@ -3,7 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use quorid_admin::document::{difference::Difference, plan::Progress};
+use quorid_admin::document::{
+    apply::{Finding, Report},
+    difference::Difference,
+    plan::Progress,
+};
 
 use super::api::Api;
 use crate::{
@@ -92,5 +96,11 @@ impl<P: Progress<Error = CommandFailure>> Progress for Collector<P> {
 
     fn warn(&mut self, warning: &str) {
         self.printer.warn(warning);
+    }
+}
+
+impl<P: Report<Error = CommandFailure>> Report for Collector<P> {
+    fn found(&mut self, finding: Finding<'_>) -> CommandResult {
+        self.printer.found(finding)
     }
 }
