@@ -39,7 +39,7 @@ pub struct Difference {
     pub name: String,
     /// The effect of the plan.
     pub action: Action,
-    /// The properties of an existing object that change.
+    /// The properties that change, or that a new or restored object gets.
     pub changes: Vec<Change>,
     /// Number of members of a group that is deleted.
     pub members: usize,
@@ -56,7 +56,10 @@ impl Difference {
         changes: Vec<Change>,
     ) -> Option<Self> {
         if is_new {
-            return Some(Self::one_sided(Action::Create, kind, name));
+            return Some(Self {
+                changes,
+                ..Self::one_sided(Action::Create, kind, name)
+            });
         }
         Self::changed(kind, name, changes)
     }

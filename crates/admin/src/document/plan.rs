@@ -210,7 +210,7 @@ impl<'a> Plan<'a> {
 
         let app = spec
             .app(&self.apps)
-            .filter(|app| app.outcome() == Outcome::Changed);
+            .filter(|app| stored.is_none() || app.outcome() == Outcome::Changed);
         let mut changes = object.describe(&self.schema, stored);
         if let Some(provider) = &spec.provider {
             changes.extend_from_slice(&provider.changes);
@@ -219,8 +219,17 @@ impl<'a> Plan<'a> {
         changes.extend((members != MemberChanges::default()).then(|| members::to_change(&members)));
         changes.extend((!secrets.is_up_to_date()).then(|| Change::without_values("secret")));
         let is_new = stored.is_none();
+        // The restore is reported in place of the step, so it must show what the step sets.
+        if let Some(index) = self.restore_index(object) {
+            self.identities[index]
+                .difference
+                .changes
+                .clone_from(&changes);
+        }
         if let Some(mut difference) = Difference::new(spec.label, &object.name, is_new, changes) {
-            for group in app.iter().flat_map(|app| app.changed_groups()) {
+            // No change of a group can have caused a missing app.
+            let changed_app = if is_new { None } else { app };
+            for group in changed_app.iter().flat_map(|app| app.changed_groups()) {
                 difference.histories.push(Kind::Group.history(&group));
             }
             difference.histories.push(object.kind.history(&object.name));
@@ -295,7 +304,11 @@ impl<'a> Plan<'a> {
 
     /// Whether the run restores this object. The server cannot validate its entry until then.
     fn is_restored(&self, object: &Object) -> bool {
-        self.identities.iter().any(|identity| {
+        self.restore_index(object).is_some()
+    }
+
+    fn restore_index(&self, object: &Object) -> Option<usize> {
+        self.identities.iter().position(|identity| {
             identity.difference.action == Action::Restore
                 && identity.kind == object.kind
                 && identity.difference.name == object.name

@@ -182,7 +182,7 @@ fn compare_sso(
         let old = non_default(old.clone());
         Some(Change::between(name, old.as_slice(), slice::from_ref(new)))
     };
-    let new_issuer = replaces_issuer.then(|| issuer.to_owned());
+    let new_issuer = non_default(request.issuer.clone());
     let mut changes = vec![
         changed("issuer", &stored.issuer, &new_issuer),
         changed("name", &stored.name, &request.name),
@@ -241,7 +241,10 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
         let highest = numbers.fold(AttributeNumber::FIRST_CUSTOM.0 - 1, Ord::max);
         schema = schema.with(definition.numbered(AttributeNumber(highest + 1)));
         steps.push(Step {
-            difference: Difference::one_sided(Action::Create, "attribute", name),
+            difference: Difference {
+                changes: operation::compare(&None, &Some(&entry.value)),
+                ..Difference::one_sided(Action::Create, "attribute", name)
+            },
             warnings: Vec::new(),
             place: place.clone(),
             request: Request::Attribute(attribute),

@@ -13,7 +13,6 @@ use serde_json::json;
 use crate::{
     commands::changes,
     shared::{
-        app::settings::change_lines,
         context::Context,
         document::{self, Printer},
         errors::{Cause, CommandFailure, CommandResult},
@@ -111,7 +110,19 @@ pub(crate) async fn run_with(
             } else {
                 NO_DIFFERENCES
             });
-            Ok(())
+            if !context.out.is_json() {
+                return Ok(());
+            }
+            // The keys are those of a change, so that scripts can treat all lines alike.
+            context.out.json(&json!({
+                "kind": "directory",
+                "name": "",
+                "action": "none",
+                "fields": [],
+                "changes": [],
+                "members": 0,
+                "dry_run": args.dry_run,
+            }))
         }
         Outcome::Checked(check) => conclude(&check, context),
         Outcome::NeedsForce(why) => {
@@ -193,6 +204,6 @@ fn show_difference(
         ),
         None => "the history shows no matching change, so the file must have changed".to_owned(),
     };
-    let text = document::to_text(difference, state) + &change_lines(&difference.changes);
+    let text = document::to_text(difference, state) + &document::details(difference);
     context.out.result(&json, format!("{text}\n  {author}"))
 }

@@ -7,7 +7,11 @@ use std::{io, path::Path};
 
 use quorid_admin::{
     Files as _,
-    document::{difference::Difference, file::Document, plan::Progress},
+    document::{
+        difference::{Action, Difference},
+        file::Document,
+        plan::Progress,
+    },
 };
 use quorid_formats::text::read_text;
 use serde_json::{Value, json};
@@ -46,8 +50,16 @@ pub(crate) fn show_planned(difference: &Difference, context: &Context) -> Comman
     let mut json = to_json(difference);
     json["dry_run"] = json!(true);
     let text = to_text(difference, &format!("would {}", difference.action.verb()));
-    let changes = change_lines(&difference.changes);
-    context.out.result(&json, text + &changes)
+    context.out.result(&json, text + &details(difference))
+}
+
+/// A line for each property of an existing object that changes.
+pub(crate) fn details(difference: &Difference) -> String {
+    if difference.action == Action::Change {
+        change_lines(&difference.changes)
+    } else {
+        String::new()
+    }
 }
 
 /// Prints the results of a run.
@@ -92,7 +104,7 @@ pub(crate) fn to_json(difference: &Difference) -> Value {
 pub(crate) fn to_text(difference: &Difference, prefix: &str) -> String {
     let text = format!("{prefix} the {} {}", difference.kind, difference.name);
     let mut text = text.trim_end().to_owned();
-    if !difference.changes.is_empty() {
+    if difference.action == Action::Change {
         text += &format!(": {}", difference.fields().join(", "));
     }
     match difference.members {

@@ -94,7 +94,10 @@ impl CliTestCluster {
         let exit = ended.status.code().expect("an exit code");
         assert!(exit < 2, "{}", String::from_utf8_lossy(&ended.stderr));
         let lines = serde_json::Deserializer::from_slice(&ended.stdout).into_iter();
-        (exit, lines.collect::<Result<_, _>>().expect("JSON"))
+        let mut lines: Vec<Value> = lines.collect::<Result<_, _>>().expect("JSON");
+        assert!(!lines.is_empty() || exit != 0 || options.contains(&"--check"));
+        lines.retain(|line| line["action"] != "none");
+        (exit, lines)
     }
 
     async fn accepts_secret(&self, secret: &str) -> bool {
@@ -121,6 +124,19 @@ async fn a_file_is_applied_once_and_an_export_changes_nothing() {
     let before = directory.all_changes();
     let (_, planned) = directory.apply(&file, &["--dry-run"]);
     assert_eq!(directory.all_changes(), before);
+    for (name, property, value) in [
+        ("staff", "description", "Everybody"),
+        ("writers", "members", "ben"),
+        ("wiki", "groups", "staff"),
+        ("cost_center", "syntax", "text"),
+    ] {
+        let step = planned.iter().find(|step| step["name"] == name);
+        let changes = step.expect("a step")["changes"].as_array().expect("a list");
+        let is_shown = |change: &Value| {
+            change["name"] == property && change["new"].to_string().contains(value)
+        };
+        assert!(changes.iter().any(is_shown), "{name}: {changes:?}");
+    }
     let (exit, done) = directory.apply(&file, &[]);
     let [mut planned, mut done] = [names(&planned), names(&done)];
     planned.sort();
