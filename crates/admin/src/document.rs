@@ -12,6 +12,7 @@
 pub(crate) mod app_attributes;
 pub mod apply;
 pub mod authors;
+mod calls;
 pub mod difference;
 mod directory;
 pub mod export;
@@ -25,6 +26,7 @@ mod providers;
 mod secrets;
 mod site;
 mod targets;
+mod upload;
 
 /// JSON Schema of the file. A test generates it from [`Document`](file::Document).
 pub const SCHEMA: &str = include_str!("document/schema.json");

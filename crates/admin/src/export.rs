@@ -1,5 +1,6 @@
 //! Exports accounts and groups as files that can be imported again.
 
+mod calls;
 mod entries;
 mod extras;
 mod groups;

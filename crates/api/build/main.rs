@@ -103,7 +103,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         // The protobuf messages in this list contain secrets, so they get no `Debug`
         // implementation, which would print them.
         .skip_debug([
+            ".quorid.v1.ApplyBundleRequest",
+            ".quorid.v1.ApplyDocumentRequest",
             ".quorid.v1.BackupSecret",
+            ".quorid.v1.Bundle",
             ".quorid.v1.ChangeCertificatesRequest",
             ".quorid.v1.ChangeSiteRequest",
             ".quorid.v1.ControlReceiverRequest",
@@ -114,6 +117,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             ".quorid.v1.ImportFileRequest",
             ".quorid.v1.ImportedCredentials",
             ".quorid.v1.Invitation",
+            ".quorid.v1.PlanItem",
             ".quorid.v1.SaveProviderRequest",
             ".quorid.v1.ServiceAccount",
             ".quorid.v1.CreateServiceAccountRequest",

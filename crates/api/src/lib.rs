@@ -119,6 +119,17 @@ pub mod proto {
     tonic::include_proto!("quorid.v1");
 }
 
+/// The `Debug` output does not contain the client secret.
+impl std::fmt::Debug for proto::PlanItem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "PlanItem({} {} {}, ..)",
+            self.action, self.kind, self.name
+        )
+    }
+}
+
 /// Name of the request header that determines how a follower handles a call that needs the leader.
 /// With the value `refuse`, the follower returns the error `NOT_LEADER` with the leader's address.
 /// Otherwise the follower serves the call with the help of the leader.

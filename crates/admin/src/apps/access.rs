@@ -279,10 +279,15 @@ pub async fn effects(client: &Client, draft: &Draft) -> Result<Vec<String>> {
     if draft.is_empty() {
         return Ok(Vec::new());
     }
+    Ok(sentences(preview(client, draft).await?))
+}
+
+/// Returns who would gain or lose which access if the draft were applied.
+pub(crate) async fn preview(client: &Client, draft: &Draft) -> Result<AccessEffects> {
     if draft.is_too_large() {
         return Err(Error::invalid("there are too many changes for one preview"));
     }
-    Ok(sentences(client.preview_access(draft).await?))
+    Ok(client.preview_access(draft).await?)
 }
 
 /// One sentence for each account that loses something, then the same for gains. A total follows

@@ -83,7 +83,7 @@ impl DirectoryService {
 
     /// Checks that the client may read the whole history, using this server's own state. `what`
     /// describes the read in errors.
-    pub(crate) async fn authorize_auditor(
+    pub async fn authorize_auditor(
         &self,
         caller: &Caller,
         what: &'static str,
