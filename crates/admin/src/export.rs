@@ -7,9 +7,9 @@ mod groups;
 pub mod record;
 mod report;
 
-use std::{collections::BTreeMap, pin::pin};
+use std::collections::BTreeMap;
 
-use futures_util::TryStreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{Attribute, Client, Read};
 use quorid_formats::{csv_line, is_read_only_attribute};
 use quorid_runtime::terminal::escape_json;
@@ -72,7 +72,7 @@ pub async fn accounts<S: Sink>(
     let accounts = client
         .accounts(read)
         .map_ok(|account| async move { Ok((extras.cells(&account).await?, account)) });
-    let mut accounts = pin!(accounts.try_buffered(IN_FLIGHT));
+    let mut accounts = accounts.try_buffered(IN_FLIGHT).boxed();
     let mut count = 0;
     if is_csv {
         let mut columns = Record::columns(schema);

@@ -342,7 +342,9 @@ async fn users_among(
     let reads = accounts
         .iter()
         .map(|name| client.get_account(name, Read::Session));
-    let mut reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS);
+    let mut reads = stream::iter(reads)
+        .buffer_unordered(CONCURRENT_READS)
+        .boxed();
     let mut users = Vec::new();
     while let Some(read) = reads.next().await {
         match read {

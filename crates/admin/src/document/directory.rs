@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use futures_util::TryStreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
     Account, AccountKinds, AccountName, Attribute, Client, DeleteAccount, DeleteGroup, Group,
     GroupName, HistoryOf, Read,
@@ -134,7 +134,7 @@ impl DeletedObject {
     pub(super) async fn read(client: &Client) -> Result<Vec<Self>> {
         let all = client
             .deleted(Read::Linearizable)
-            .try_filter_map(async |deleted| {
+            .try_filter_map(|deleted| async move {
                 let (kind, id, name, attributes) = match deleted.object {
                     Some(Object::Group(group)) => {
                         (Kind::Group, group.id, group.group_name, group.attributes)
@@ -158,7 +158,7 @@ impl DeletedObject {
                 };
                 Ok(Some(Self { kind, stored }))
             });
-        Ok(all.try_collect().await?)
+        Ok(all.boxed().try_collect().await?)
     }
 }
 

@@ -159,11 +159,11 @@ async fn check_confirmed(client: &Client, directory: &Directory, names: Vec<Stri
     let services = directory.services.iter();
     let providers = services.filter(|service| confirmation::is_provider(schema, service));
     let providers: Vec<_> = providers.map(|provider| provider.id.clone()).collect();
-    let lookups = stream::iter(names).map(async |name| {
+    let lookups = stream::iter(names).map(|name| async move {
         let name = AccountName::Login(name);
         find_account(client, &name).await
     });
-    let mut accounts = std::pin::pin!(lookups.buffered(IN_FLIGHT));
+    let mut accounts = lookups.buffered(IN_FLIGHT).boxed();
     while let Some(result) = accounts.next().await {
         if let Some(account) = result?
             && confirmation::is_missing(schema, &account, &providers)

@@ -5,7 +5,7 @@ use std::{
     pin::pin,
 };
 
-use futures_util::TryStreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
     Account, AccountKinds, Client, Error as ApiError, GroupName, Read, Reason,
     proto::{AccessQuery, ListAccessRequest},
@@ -152,7 +152,7 @@ pub async fn report<S: Sink>(
     let users = client.accounts_of(AccountKinds::Persons, "", read);
     let users =
         users.map_ok(|user| async move { Ok((last_login(&user, read, client).await?, user)) });
-    let mut users = pin!(users.try_buffered(IN_FLIGHT));
+    let mut users = users.try_buffered(IN_FLIGHT).boxed();
     while let Some((last_login, user)) = users.try_next().await? {
         let joined = |number| values(&user.attributes, &schema.name(number).name).join("; ");
         let [groups, inherited, roles] = memberships.cells(&user.id);

@@ -119,7 +119,7 @@ pub(super) async fn references(
         }
     }
     // Each lookup yields the name if the user does not exist and the file sets `whole`.
-    let lookups = stream::iter(users).map(async |(name, place)| {
+    let lookups = stream::iter(users).map(|(name, place)| async move {
         let result = client
             .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
             .await;
@@ -133,18 +133,20 @@ pub(super) async fn references(
             Err(error) => Err(Error::from(error).context(place)),
         }
     });
-    let absent: Vec<_> = lookups.buffered(IN_FLIGHT).try_collect().await?;
+    // Without the box, the compiler cannot prove that the future is `Send`.
+    let absent: Vec<_> = lookups.buffered(IN_FLIGHT).boxed().try_collect().await?;
     check_cycles(specs, directory, client).await?;
     Ok(absent.into_iter().flatten().collect())
 }
 
 async fn check_cycles(specs: &[Spec], directory: &Directory, client: &Client) -> Result {
-    let nesting = specs
+    let nesting: Vec<_> = specs
         .iter()
-        .filter_map(|spec| Some((&spec.object, spec.object.members.groups.as_ref()?)));
+        .filter_map(|spec| Some((&spec.object, spec.object.members.groups.as_ref()?)))
+        .collect();
     let mut member_groups: BTreeMap<_, _> = nesting
-        .clone()
-        .map(|(object, groups)| (name_key(&object.name), groups.clone()))
+        .iter()
+        .map(|&(object, groups)| (name_key(&object.name), groups.clone()))
         .collect();
     for (object, _) in nesting {
         let start = name_key(&object.name);

@@ -33,13 +33,14 @@ impl Plan<'_> {
             changes.retain(|change| !added.contains(&change.name));
             changes
         };
-        let objects = self
+        let objects: Vec<_> = self
             .objects
             .iter()
             .filter(|step| step.spec.label != "provider")
-            .map(|step| &step.spec.object);
+            .map(|step| &step.spec.object)
+            .collect();
         // Create all objects first, because their attributes may refer to each other.
-        for object in objects.clone() {
+        for object in &objects {
             if object.stored(&self.directory).is_none() {
                 object.send(drafting, None, Vec::new()).await?;
             }

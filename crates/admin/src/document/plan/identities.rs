@@ -125,18 +125,18 @@ pub(super) async fn find_restores(
     directory: &Directory,
     client: &Client,
 ) -> Result<Vec<IdentityChange>> {
-    let mut missing = specs
+    let missing: Vec<_> = specs
         .iter()
         .filter(|spec| spec.object.stored(directory).is_none())
-        .peekable();
+        .collect();
     let Some(owner) = &document.managed_by else {
         return Ok(Vec::new());
     };
-    if missing.peek().is_none() {
+    if missing.is_empty() {
         return Ok(Vec::new());
     }
     let deleted = DeletedObject::read(client).await?;
-    let identities = missing.filter_map(|spec| {
+    let identities = missing.into_iter().filter_map(|spec| {
         let DeletedObject { kind, stored } =
             deleted.iter().find(|DeletedObject { kind, stored }| {
                 *kind == spec.object.kind
