@@ -188,6 +188,14 @@ fn respond(route: &Route, encoded: &Bytes, is_dry_run: bool) -> Response {
                 Some(number) => Message::decode(message.bytes(*number)),
                 None => message,
             };
+            let has_failed = object
+                .failure()
+                .is_some_and(|field| message.has(field.number));
+            let status = if has_failed {
+                StatusCode::CONFLICT
+            } else {
+                status
+            };
             let body = writer::to_json(object, &message);
             let mut response = (status, [(header::CONTENT_TYPE, JSON)], body).into_response();
             let etag = object.field("etag").map(|field| message.text(field.number));

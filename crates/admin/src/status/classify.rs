@@ -14,6 +14,7 @@ use tonic_types::StatusExt as _;
 )]
 pub fn http_status(status: &Status) -> StatusCode {
     match reason(status) {
+        Reason::InvalidSetting => StatusCode::BAD_REQUEST,
         Reason::ChangesGone => StatusCode::GONE,
         Reason::EtagMismatch => StatusCode::PRECONDITION_FAILED,
         // Not 409, which scripts commonly take to mean that the object already exists.

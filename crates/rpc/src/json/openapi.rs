@@ -124,6 +124,10 @@ impl Schemas {
             }
             Reply::File { .. } => file_content("*/*"),
         };
+        if matches!(&route.reply, Reply::Json { object, .. } if object.failure().is_some()) {
+            responses["409"] = error;
+            responses["409"]["content"][JSON] = content[JSON].clone();
+        }
         if route.creates {
             responses["201"] = json!({"description": "Created", "content": content});
             responses["200"] = json!({"description": "Result of a dry run", "content": content});

@@ -91,6 +91,11 @@ impl Object {
         fields.find(|field| field.proto_name == proto_name)
     }
 
+    /// The field whose presence says that a request has failed, if the message has one.
+    pub(super) fn failure(&self) -> Option<&Field> {
+        self.fields.iter().find(|field| field.rule.failure)
+    }
+
     /// Removes a field by its name in the message.
     pub(super) fn take(&mut self, proto_name: &str) -> Option<Field> {
         let mut fields = self.fields.iter();

@@ -53,6 +53,10 @@ impl<'a> Message<'a> {
         self.all(field).next().unwrap_or_default()
     }
 
+    pub(super) fn has(&self, field: u32) -> bool {
+        self.all(field).next().is_some()
+    }
+
     pub(super) fn bytes(&self, field: u32) -> &'a [u8] {
         self.get(field).bytes
     }
