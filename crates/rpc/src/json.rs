@@ -206,6 +206,10 @@ fn respond(route: &Route, encoded: &Bytes, is_dry_run: bool) -> Response {
             }
             response
         }
+        Reply::Map(field) => {
+            let body = writer::field_to_json(field, &message);
+            (status, [(header::CONTENT_TYPE, JSON)], body).into_response()
+        }
         Reply::File {
             content,
             content_type,

@@ -64,6 +64,14 @@ impl Schemas {
                         json!({"required": true, "content": {JSON: {"schema": schema}}});
                 }
             }
+            Content::Map(field) => {
+                let schema = self.value(&field.shape, Use::Request);
+                operation["requestBody"] = json!({
+                    "required": true,
+                    "description": field.description,
+                    "content": {JSON: {"schema": schema}},
+                });
+            }
             Content::File(field) => {
                 operation["requestBody"] = json!({
                     "required": true,
@@ -122,6 +130,7 @@ impl Schemas {
             Reply::Json { object, .. } => {
                 json!({JSON: {"schema": self.object(object, Use::Response)}})
             }
+            Reply::Map(field) => json!({JSON: {"schema": self.value(&field.shape, Use::Response)}}),
             Reply::File { .. } => file_content("*/*"),
         };
         if matches!(&route.reply, Reply::Json { object, .. } if object.failure().is_some()) {

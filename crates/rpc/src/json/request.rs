@@ -37,6 +37,10 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
             return Err(Problem::invalid("body", why));
         }
         Content::File(field) => put_bytes(field.number, body, &mut message),
+        Content::Map(field) => {
+            let json = parse_body(&parts.headers, body)?;
+            Reader::value(field, field.number, json.into(), &mut message)?;
+        }
         Content::Json { object, field } => {
             let json = parse_body(&parts.headers, body)?;
             check_path_agrees(&parameters, *field, &json)?;

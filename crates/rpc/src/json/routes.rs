@@ -69,6 +69,8 @@ pub(super) enum Content {
         object: Object,
         field: Option<u32>,
     },
+    /// A JSON object with arbitrary keys.
+    Map(Field),
     File(Field),
 }
 
@@ -80,6 +82,8 @@ pub(super) enum Reply {
         object: Object,
         field: Option<u32>,
     },
+    /// A JSON object with arbitrary keys.
+    Map(Field),
     /// Numbers of the fields of the response.
     File {
         content: u32,
@@ -143,7 +147,7 @@ impl Route {
     pub(super) fn body_bytes_max(&self, message_bytes_max: usize) -> usize {
         match self.body {
             Content::File(_) => message_bytes_max,
-            Content::Empty | Content::Json { .. } => 2 * message_bytes_max,
+            Content::Empty | Content::Json { .. } | Content::Map(_) => 2 * message_bytes_max,
         }
     }
 
@@ -203,6 +207,7 @@ impl Content {
                 object: object.clone(),
                 field: Some(field.number),
             },
+            None if matches!(field.shape, Shape::AnyObject) => Self::Map(field),
             None => Self::File(field),
         }
     }
@@ -225,6 +230,7 @@ impl Reply {
                 object: inner.clone(),
                 field: Some(field(name).number),
             },
+            None if matches!(field(name).shape, Shape::AnyObject) => Self::Map(field(name).clone()),
             None => Self::File {
                 content: field(name).number,
                 content_type: field("content_type").number,
@@ -284,7 +290,8 @@ mod tests {
     #[test]
     fn every_patch_tells_its_method_which_keys_were_given() {
         for route in ROUTES.iter().filter(|route| route.method == Method::PATCH) {
-            assert!(route.update_mask.is_some(), "{}", route.path());
+            let is_map = matches!(route.body, Content::Map(_));
+            assert!(is_map || route.update_mask.is_some(), "{}", route.path());
         }
     }
 }

@@ -80,6 +80,11 @@ pub(super) fn to_json(object: &Object, message: &Message<'_>) -> Vec<u8> {
     json
 }
 
+/// Converts the value of one field to JSON.
+pub(super) fn field_to_json(field: &Field, message: &Message<'_>) -> Vec<u8> {
+    serde_json::to_vec(&Single(field, message.get(field.number))).expect("all keys are strings")
+}
+
 fn write_object<S: Serializer>(
     object: &Object,
     message: &Message<'_>,
