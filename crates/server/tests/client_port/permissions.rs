@@ -5,7 +5,7 @@ mod asking;
 mod auditors;
 pub(crate) mod privacy;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fs};
 
 use quorid_api::proto::{
     Account, Attribute, AttributeEdit, ChangeMembersRequest, CreateAccountRequest,
@@ -36,7 +36,8 @@ pub(crate) const CALLERS: [(char, Option<&str>); 7] = [
 const EVERYBODY: &str = "oOmhrxa";
 pub(crate) const READERS: &str = "oOmhrx";
 
-/// Each call of the gRPC API, and the letters of the callers that may make it.
+/// Calls of the gRPC API, and the letters of the callers that may make them. A call with a JSON
+/// route needs no row, because `tests/rest/permissions.py` covers every route.
 const TABLE: &[(&str, &str)] = &[
     ("GetAccount", READERS),
     ("ListAccounts", READERS),
@@ -58,6 +59,7 @@ const TABLE: &[(&str, &str)] = &[
     ("AddTimedMembers", "oOm"),
     ("AddTimedMembers to a group that has a role", "oO"),
     ("ListMembers", READERS),
+    ("ListMemberships", READERS),
     ("RequestMembership", READERS),
     ("WithdrawRequest", READERS),
     ("AnswerRequest", "oOm"),
@@ -136,6 +138,11 @@ const TABLE: &[(&str, &str)] = &[
     ("GetSso", "oO"),
     ("ChangeSso", "oO"),
     ("PreviewClaims", "oO"),
+    ("GetSite", "oO"),
+    ("ChangeSite", "oO"),
+    ("SaveProvider", "oO"),
+    ("ImportCredentials", "oO"),
+    ("ImportClientSecret", "oO"),
     ("Hold an invitation", "oO"),
     ("Take an invitation", EVERYBODY),
 ];
@@ -347,6 +354,10 @@ async fn every_call_is_allowed_as_in_the_table() {
             if *what == "SyncSource" && code == Some(Code::FailedPrecondition) {
                 continue;
             }
+            // The provider has no issuer, so that the server contacts none.
+            if *what == "SaveProvider" && code == Some(Code::FailedPrecondition) {
+                continue;
+            }
             // A call that the caller is allowed to make succeeds, or fails only because its object
             // does not exist.
             let missing = matches!(code, Some(Code::NotFound | Code::AlreadyExists));
@@ -364,8 +375,9 @@ async fn every_call_is_allowed_as_in_the_table() {
                 "Preview",
                 "TestReceiver",
                 "RunChecks",
-                // The request of this test is empty.
+                // The requests of this test are empty.
                 "ChangeCertificates",
+                "ChangeSite",
             ];
             if !refused && !reads.iter().any(|call| what.starts_with(call)) {
                 let change = noted.iter().filter(|line| line["action"] != "login");
@@ -441,41 +453,30 @@ async fn validation_needs_the_permissions_of_the_change_and_changes_nothing() {
 }
 
 #[test]
-fn the_table_has_every_call_of_the_api() {
-    let protos = [
-        include_str!("../../../api/proto/quorid/v1/account_invitations.proto"),
-        include_str!("../../../api/proto/quorid/v1/accounts.proto"),
-        include_str!("../../../api/proto/quorid/v1/groups.proto"),
-        include_str!("../../../api/proto/quorid/v1/schema.proto"),
-        include_str!("../../../api/proto/quorid/v1/certificates.proto"),
-        include_str!("../../../api/proto/quorid/v1/changes.proto"),
-        include_str!("../../../api/proto/quorid/v1/cluster.proto"),
-        include_str!("../../../api/proto/quorid/v1/deleted.proto"),
-        include_str!("../../../api/proto/quorid/v1/deliveries.proto"),
-        include_str!("../../../api/proto/quorid/v1/doctor.proto"),
-        include_str!("../../../api/proto/quorid/v1/factors.proto"),
-        include_str!("../../../api/proto/quorid/v1/mail.proto"),
-        include_str!("../../../api/proto/quorid/v1/invitations.proto"),
-        include_str!("../../../api/proto/quorid/v1/logins.proto"),
-        include_str!("../../../api/proto/quorid/v1/reports.proto"),
-        include_str!("../../../api/proto/quorid/v1/requests.proto"),
-        include_str!("../../../api/proto/quorid/v1/sources.proto"),
-        include_str!("../../../api/proto/quorid/v1/sso.proto"),
-        include_str!("../../../api/proto/quorid/v1/tokens.proto"),
-    ];
-    let calls: BTreeSet<_> = protos
-        .iter()
-        .flat_map(|proto| proto.lines())
-        .filter_map(|line| line.trim_start().strip_prefix("rpc ")?.split('(').next())
-        // Every caller can open an `Exchange` stream and call `Validate`. The requests inside them
-        // are authorized like single calls, so they use the same rows of the table.
-        .filter(|call| !["Exchange", "Validate"].contains(call))
-        .collect();
+fn the_table_has_every_call_without_a_json_route() {
     let listed: BTreeSet<_> = TABLE
         .iter()
         .filter_map(|(what, _)| what.split(' ').next())
         .collect();
-    assert_eq!(listed, calls);
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/proto/quorid/v1");
+    let protos: String = fs::read_dir(folder)
+        .expect("a folder")
+        .map(|entry| fs::read_to_string(entry.expect("an entry").path()).expect("a file"))
+        .collect();
+    let mut calls = BTreeSet::new();
+    for definition in protos.split("\n  rpc ").skip(1) {
+        let (call, _) = definition.split_once('(').expect("a request");
+        calls.insert(call);
+        let has_route = definition.contains("option (http)");
+        // Every caller can open an `Exchange` stream and call `Validate`. The requests inside them
+        // are authorized like single calls, so they use the same rows of the table.
+        let is_envelope = ["Exchange", "Validate"].contains(&call);
+        assert!(
+            has_route || is_envelope || listed.contains(call),
+            "{call} has no row"
+        );
+    }
+    assert_eq!(listed.difference(&calls).next(), None, "no such call");
 }
 
 #[tokio::test(flavor = "multi_thread")]

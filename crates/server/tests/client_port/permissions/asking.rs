@@ -36,6 +36,12 @@ use quorid_api::proto::{
     ChangeCertificatesRequest, GetCertificatesRequest, RunChecksRequest,
     certificates_client::CertificatesClient, doctor_client::DoctorClient,
 };
+use quorid_api::proto::{
+    ChangeSiteRequest, GetSiteRequest, ImportClientSecretRequest, ImportCredentialsRequest,
+    ListMembershipsRequest, ProviderSettings, SaveProviderRequest, bulk_client::BulkClient,
+    import_credentials_request, imports_client::ImportsClient, providers_client::ProvidersClient,
+    site_client::SiteClient,
+};
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use tonic::{Request, Status, transport::Channel};
 
@@ -103,7 +109,12 @@ impl AuthorizationTestGrpcClient {
     pub(super) async fn call(&self, what: &str) -> Result<(), Status> {
         match what {
             "GetAccount" | "ListAccounts" | "CheckPassword" => self.read_accounts(what).await,
-            "GetGroup" | "ListGroups" | "ListMembers" => self.read_groups(what).await,
+            "GetGroup" | "ListGroups" | "ListMembers" | "ListMemberships" => {
+                self.read_groups(what).await
+            }
+            "GetSite" | "ChangeSite" => self.site(what).await,
+            "SaveProvider" => self.save_provider().await,
+            "ImportCredentials" | "ImportClientSecret" => self.imports(what).await,
             "ListAttributes" => {
                 let request = ListAttributesRequest { read: None };
                 let mut client = SchemaClient::new(self.channel.clone());
@@ -196,6 +207,46 @@ impl AuthorizationTestGrpcClient {
             }
             _ => self.change_groups(what).await,
         }
+    }
+
+    async fn site(&self, what: &str) -> Result<(), Status> {
+        let mut client = SiteClient::new(self.channel.clone());
+        if what == "GetSite" {
+            return client.get_site(self.by(GetSiteRequest {})).await.map(drop);
+        }
+        let request = ChangeSiteRequest::default();
+        client.change_site(self.by(request)).await.map(drop)
+    }
+
+    async fn save_provider(&self) -> Result<(), Status> {
+        let request = SaveProviderRequest {
+            settings: Some(ProviderSettings {
+                name: "partner".to_owned(),
+                ..ProviderSettings::default()
+            }),
+            client_secret: String::new(),
+        };
+        let mut client = ProvidersClient::new(self.channel.clone());
+        client.save_provider(self.by(request)).await.map(drop)
+    }
+
+    async fn imports(&self, what: &str) -> Result<(), Status> {
+        let mut client = ImportsClient::new(self.channel.clone());
+        if what == "ImportCredentials" {
+            let account = "accounts/login:nobody".to_owned();
+            let request = ImportCredentialsRequest {
+                person: Some(import_credentials_request::Person::Account(account)),
+                ..ImportCredentialsRequest::default()
+            };
+            return client.import_credentials(self.by(request)).await.map(drop);
+        }
+        let request = ImportClientSecretRequest {
+            account: "accounts/login:gitea".to_owned(),
+            secret: format!("Jq4vX8mZ2tLw6RbN9cKd3HsY7fPg5AeU{}", self.number),
+            ..ImportClientSecretRequest::default()
+        };
+        let imported = client.import_client_secret(self.by(request));
+        imported.await.map(drop)
     }
 
     async fn sources(&self, what: &str) -> Result<(), Status> {
@@ -635,6 +686,14 @@ impl AuthorizationTestGrpcClient {
                     ..ListMembersRequest::default()
                 };
                 client.list_members(self.by(request)).await.map(drop)
+            }
+            "ListMemberships" => {
+                let request = ListMembershipsRequest {
+                    groups: vec![name],
+                    ..ListMembershipsRequest::default()
+                };
+                let mut client = BulkClient::new(self.channel.clone());
+                client.list_memberships(self.by(request)).await.map(drop)
             }
             _ => {
                 let request = ListGroupsRequest::default();
