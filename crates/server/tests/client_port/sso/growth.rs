@@ -33,6 +33,26 @@ const SEARCHES: [&str; 2] = ["/console/groups", "/scim/v2/Groups"];
 const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
 /// Shows up to 100 departures, and this test adds departures as it goes.
 const OFFBOARDINGS: &str = "/console/offboardings";
+/// Reads all groups to find those of the app, as `AppGroups::read` explains.
+const APP: &str = "/api/v1/apps/gitea";
+/// Reads below `/api/v1` that return one object, or one page of a list.
+const JSON_READS: [&str; 15] = [
+    "/users?limit=10",
+    "/users/p1",
+    "/users/p1/access",
+    "/users/p1/changes",
+    "/users/p1/logins",
+    "/users/p1/mfa",
+    "/users/p1/sessions",
+    "/users/p1/tokens",
+    "/groups?limit=10",
+    "/groups/team",
+    "/groups/team/members",
+    "/apps/gitea",
+    "/apps/gitea/secrets",
+    "/changes?limit=10",
+    "/settings",
+];
 
 /// The fewest rows that each request has read. The leader's own tasks can only add to them.
 #[derive(Default)]
@@ -89,7 +109,7 @@ async fn id_of(testbed: &SsoTestbed, username: &str) -> String {
         .id
 }
 
-/// Asks for every route that has the method `GET`, as an admin.
+/// Asks for every route outside the JSON API that has the method `GET`, as an admin.
 async fn count_routes(
     testbed: &SsoTestbed,
     browser: &SsoTestBrowser,
@@ -101,7 +121,9 @@ async fn count_routes(
     let cookie = browser.cookies();
     let login = basic("ana:sesame");
     let mut answered = 0;
-    for (_, route) in quorid_server::routes::all().filter(|(method, _)| *method == "GET") {
+    let routes = quorid_server::routes::all()
+        .filter(|(method, route)| *method == "GET" && !route.starts_with("/api/"));
+    for (_, route) in routes {
         let id = if route.to_lowercase().contains("groups") {
             team
         } else if route.contains("apps") {
@@ -131,6 +153,16 @@ async fn count_routes(
         answered > 60,
         "only {answered} routes were open to the operator"
     );
+}
+
+async fn count_json_reads(testbed: &SsoTestbed, costs: &mut Costs) {
+    let login = basic("ana:sesame");
+    let headers = [("authorization", &*login)];
+    for path in JSON_READS.map(|path| format!("/api/v1{path}")) {
+        let request = testbed.http().send_once("GET", &path, &headers, "");
+        let response = costs.count(testbed, &path, request).await;
+        assert_eq!(response.status(), 200, "{path}: {}", response.body());
+    }
 }
 
 /// Takes a user and a group through their lives.
@@ -405,6 +437,7 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         }
         for round in 0..3 {
             count_routes(&testbed, &browser, &team, costs).await;
+            count_json_reads(&testbed, costs).await;
             count_ldap(&testbed, &format!("l{}-{round}", users.end), costs).await;
             count_forms(
                 &testbed,
@@ -417,7 +450,11 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         }
     }
     let [small, mut large] = costs;
-    for route in SEARCHES.into_iter().chain(REPORTS).chain([OFFBOARDINGS]) {
+    for route in SEARCHES
+        .into_iter()
+        .chain(REPORTS)
+        .chain([OFFBOARDINGS, APP])
+    {
         large.0.remove(route).expect("a route");
     }
     assert!(
