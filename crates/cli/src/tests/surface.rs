@@ -1,9 +1,10 @@
-//! Compares the HTTP routes and the protobuf messages with their snapshots in
+//! Compares the HTTP routes, the JSON API and the protobuf messages with their snapshots in
 //! `compatibility/surface/`. Nothing that was released may be removed.
 //!
 //! A snapshot is a sorted text file. Each line is a fact about one part of the interface, such as a
 //! route. `compatibility/README.md` describes the rule.
 
+mod openapi;
 mod protocol;
 
 use quorid_test_support::snapshot::{PublicApiSnapshotLines, assert_kept};
@@ -17,6 +18,18 @@ fn http_routes_stay() {
         "http.txt",
         &routes.collect(),
         "Probes, apps and SCIM clients get an error. Answer the old path beside the new one.",
+    );
+}
+
+#[test]
+fn json_api_stays() {
+    let document: serde_json::Value =
+        serde_json::from_str(&quorid_server::routes::OPENAPI).expect("JSON");
+    assert_kept(
+        "json-api.txt",
+        &openapi::facts(&document),
+        "Scripts and generated clients get an error or misread responses. Keep the old name and type, and make \
+         new fields of requests optional.",
     );
 }
 
