@@ -1,3 +1,4 @@
+mod coverage;
 mod documentation;
 mod reference;
 mod surface;
