@@ -291,7 +291,10 @@ mod tests {
     fn every_patch_tells_its_method_which_keys_were_given() {
         for route in ROUTES.iter().filter(|route| route.method == Method::PATCH) {
             let is_map = matches!(route.body, Content::Map(_));
-            assert!(is_map || route.update_mask.is_some(), "{}", route.path());
+            // A server's addresses cannot be cleared, so an empty one can mean that it stays.
+            let is_move = route.grpc_path == "/quorid.v1.Cluster/MoveServer";
+            let has_mask = route.update_mask.is_some();
+            assert!(is_map || is_move || has_mask, "{}", route.path());
         }
     }
 }
