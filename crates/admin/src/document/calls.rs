@@ -90,7 +90,7 @@ impl Call<'_> {
         };
         // The mode prevents changes. A client for dry runs would validate each request of the draft
         // alone, and reject those that depend on an earlier one.
-        let client = crate::client(self.frontend, self.caller.clone());
+        let client = crate::client(self.frontend, self.caller.clone().after_request());
         let mut response = Response::default();
         let error = match apply::run(documents, options, &client, &files, &mut response).await? {
             Outcome::Done | Outcome::Unchanged { .. } => None,
