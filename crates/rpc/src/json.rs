@@ -18,7 +18,7 @@ mod routes;
 mod shape;
 mod writer;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Router,
@@ -40,6 +40,7 @@ use quorid_frontend::{
 use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
 use quorid_service::{IfNotLeader, Interface};
+use tokio::time::Instant;
 
 pub use self::{openapi::DOCUMENT as OPENAPI, problem::Problem, routes::list as routes};
 use self::{
@@ -52,6 +53,9 @@ use crate::limits;
 pub const PATH: &str = "/api/v1";
 
 const JSON: &str = "application/json";
+/// If a body takes longer to arrive, its client is authenticated again. Otherwise a client could
+/// open requests before a revocation, and complete them afterwards.
+const LOGIN_AGE_MAX: Duration = Duration::from_millis(250);
 
 /// Creates the router of the JSON API.
 pub fn router(frontend: &Arc<Frontend>) -> Router {
@@ -133,7 +137,9 @@ async fn call(
     }
     let mut caller = caller_of(&parts.headers, &parts.extensions, Interface::Api)?;
     caller.if_not_leader = IfNotLeader::Forward;
-    let mut caller = frontend.service.permissions().require_login(caller).await?;
+    let permissions = frontend.service.permissions();
+    let mut caller = permissions.require_login(caller).await?;
+    let authenticated_at = Instant::now();
 
     let message_bytes_max = limits::message_bytes_max(frontend, &route.grpc_path, Some(&caller));
     let message_bytes_max = message_bytes_max.await;
@@ -143,6 +149,9 @@ async fn call(
         route.body_bytes_max(message_bytes_max),
     )
     .await?;
+    if authenticated_at.elapsed() > LOGIN_AGE_MAX {
+        caller = permissions.require_login(caller.after_request()).await?;
+    }
     let request = request::encode(route, parts, &body)?;
     drop(body);
     if request.message.len() > message_bytes_max {
