@@ -138,6 +138,6 @@ pub const IF_NOT_LEADER_HEADER: &str = "quorid-if-not-leader";
 /// Compiled protobuf descriptors of the API, for gRPC server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
-/// Paths of the methods whose requests may be large and take long.
+/// Paths of the methods that may take long.
 #[doc(hidden)]
 pub const BULK_METHODS: &[&str] = include!(concat!(env!("OUT_DIR"), "/bulk.rs"));

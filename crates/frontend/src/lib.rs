@@ -88,6 +88,10 @@ pub struct Frontend {
     pub large_responses: LargeResponseLimit,
     /// Has a permit for each import that may run now, of [`Self::IMPORTS_MAX`].
     pub imports: Arc<Semaphore>,
+    /// Has a permit for each call with a file that may start now, of [`Self::UPLOADS_MAX`].
+    pub uploads: Semaphore,
+    /// Has a permit for each export that may start now, of [`Self::EXPORTS_MAX`].
+    pub exports: Semaphore,
     /// Time at which the server started.
     pub started: Instant,
     /// State of this server's scheduled backups.
@@ -103,6 +107,10 @@ pub struct Frontend {
 impl Frontend {
     /// Maximum number of imports that run at the same time. Each has its file in memory.
     pub const IMPORTS_MAX: usize = 4;
+    /// Maximum number of calls that receive or process an uploaded file at the same time.
+    pub const UPLOADS_MAX: usize = 8;
+    /// Maximum number of exports that run at the same time. Each builds its file in memory.
+    pub const EXPORTS_MAX: usize = 4;
 
     /// The client for the email settings in effect. `None` if this server sends no email.
     #[must_use]

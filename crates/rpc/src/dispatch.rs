@@ -57,9 +57,14 @@ pub(super) async fn dispatch(State(frontend): State<Arc<Frontend>>, request: Req
         _ => match unary_method(path) {
             Some(method) => {
                 let caller = caller_of(request.headers(), request.extensions(), Interface::Api);
-                let bytes_max =
-                    limits::message_bytes_max(frontend, path, caller.as_ref().ok()).await;
                 let caller = caller.map_err(status::to_status);
+                let (bytes_max, _permit) = match &caller {
+                    Ok(caller) => match limits::admit_transfer(frontend, path, caller).await {
+                        Ok(permit) => (limits::message_bytes_max(path), permit),
+                        Err(status) => return status.into_http(),
+                    },
+                    Err(_) => (MESSAGE_BYTES_MAX, None),
+                };
                 let method =
                     service_fn(|request| call_unary(frontend, path, method, &caller, request));
                 server(BytesCodec, bytes_max).unary(method, request).await

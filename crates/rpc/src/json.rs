@@ -141,8 +141,8 @@ async fn call(
     let mut caller = permissions.require_login(caller).await?;
     let authenticated_at = Instant::now();
 
-    let message_bytes_max = limits::message_bytes_max(frontend, &route.grpc_path, Some(&caller));
-    let message_bytes_max = message_bytes_max.await;
+    let _permit = limits::admit_transfer(frontend, &route.grpc_path, &caller).await?;
+    let message_bytes_max = limits::message_bytes_max(&route.grpc_path);
     let body = read_body(
         &parts.headers,
         body,

@@ -287,6 +287,8 @@ impl RunningServer {
             phase: phase_receiver,
             large_responses: LargeResponseLimit::default(),
             imports: Arc::new(tokio::sync::Semaphore::new(Frontend::IMPORTS_MAX)),
+            uploads: tokio::sync::Semaphore::new(Frontend::UPLOADS_MAX),
+            exports: tokio::sync::Semaphore::new(Frontend::EXPORTS_MAX),
             started,
             backups: BackupPlaces::default(),
             entrance: Entrance::default(),

@@ -35,16 +35,6 @@ impl Permissions<'_> {
         })
     }
 
-    /// Whether the client may send a large file: an admin, a user manager or an auditor.
-    pub async fn may_upload(self, caller: &Caller) -> bool {
-        let check = async {
-            let principal = self.service.authenticator().authenticate(caller).await?;
-            let view = self.service.node.read()?;
-            self.check_permission(caller, &view, &principal, Action::ReadHistory(None))
-        };
-        caller.admin.is_some() || check.await.is_ok()
-    }
-
     /// Checks that the client is an admin, using the newest state of the directory.
     pub async fn authorize_admin(
         self,
