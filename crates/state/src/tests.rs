@@ -12,12 +12,13 @@ use std::{fs, os::unix::fs::MetadataExt as _, sync::Arc};
 
 use proptest::prelude::*;
 use quorid_directory::{
-    AttributeEdit, AttributeNumber, AttributeProperties, AttributeValue, ClientAddress, Command,
-    CommonName, Definition, DirectorySetting, EditAction, FullName, GroupMemberEdits, GroupName,
-    HashChange, HolderName, HolderRevocation, MemoryState, NewTokenSpec, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Operation, Principal, ReadAccess, RequestId, Revision, Schema,
-    SearchFilter, SettingChange, StoredHash, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecretDigest, TokenSelector, Username, WriteAccess,
+    AccessOrigin, AdminAccess, AttributeEdit, AttributeNumber, AttributeProperties, AttributeValue,
+    CALLS_API, ClientAddress, Command, CommonName, Definition, DirectorySetting, EditAction,
+    FullName, GroupMemberEdits, GroupName, HashChange, HolderName, HolderRevocation, MemoryState,
+    NewAdminToken, NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
+    Principal, ReadAccess, RequestId, Revision, Schema, SearchFilter, SettingChange, StoredHash,
+    Time, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector,
+    Username, WriteAccess, admin_api,
 };
 use quorid_storage::{
     DataDirectory, Disk, RaftLogPosition, StateStoreOptions, StateTableReader as _,
@@ -140,6 +141,42 @@ fn create_token(id: u8, number: u8) -> Operation {
     }
 }
 
+/// Number of the id and username of the M2M app that may call the admin API.
+const ADMIN_CLIENT: u8 = 6;
+
+fn create_admin_client() -> Operation {
+    Operation::Create {
+        id: object_id(ADMIN_CLIENT),
+        kind: ObjectKind::Service,
+        edits: vec![
+            AttributeEdit::username(&username(ADMIN_CLIENT)),
+            AttributeEdit::full_name(&FullName::parse("Deploy").expect("valid")),
+            AttributeEdit::set(CALLS_API, AttributeValue::Text(admin_api::ID.to_string())),
+        ],
+        verifier: None,
+        members: Vec::new(),
+    }
+}
+
+/// Operation that stores an admin access token. Some tokens name a login that does not exist.
+fn issue_admin_token(id: u8, number: u8) -> Operation {
+    let origin = match number {
+        0 => AccessOrigin::Grant(TokenId::from_bytes([1; 8])),
+        _ => AccessOrigin::Credential("key".to_owned()),
+    };
+    Operation::IssueAdminToken(Box::new(NewAdminToken {
+        id: TokenId::from_bytes([number; 8]),
+        digest: TokenSecretDigest::from_bytes([number; 32]),
+        account: object_id(id),
+        scope: TokenScope::Write,
+        expires: Time(NOW_MS + 14 * u64::from(number)),
+        access: AdminAccess {
+            client: object_id(ADMIN_CLIENT),
+            origin,
+        },
+    }))
+}
+
 fn some(
     selector: impl Strategy<Value = ObjectSelector>,
 ) -> impl Strategy<Value = Vec<ObjectSelector>> {
@@ -251,6 +288,11 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
             1 => (0_u8..6).prop_map(|id| Operation::RevokeTokens {
                 tokens: TokenSelector::AllOfAccount(ObjectSelector::AccountId(object_id(id))),
             }),
+            1 => (0_u8..6).prop_map(|id| Operation::RevokeTokens {
+                tokens: TokenSelector::LoginsOfAccount(ObjectSelector::AccountId(object_id(id))),
+            }),
+            2 => Just(create_admin_client()),
+            3 => (0..=ADMIN_CLIENT, 0_u8..6).prop_map(|(id, number)| issue_admin_token(id, number)),
             1 => (0_u8..6).prop_map(|number| Operation::NoteTokenUse {
                 token: TokenId::from_bytes([number; 8]),
             }),
@@ -267,6 +309,24 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
         ];
     // The request id is derived from a number below 30, so that some requests are repeated.
     proptest::collection::vec((0_u8..30, principal, operation), 1..40)
+}
+
+#[test]
+fn an_admin_token_is_stored_as_in_the_model_and_passes_the_checks_of_a_snapshot() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let store = store(&folder);
+    let mut model = MemoryState::new();
+    let retention = quorid_directory::Retention::STANDARD;
+    let operations = [create_admin_client(), issue_admin_token(ADMIN_CLIENT, 5)];
+    for (index, operation) in (1..).zip(operations) {
+        let command = command(index, operation);
+        suspended::write_with(&retention, &store, &mut model, index, &command);
+    }
+    let view = store.read().expect("a view");
+    let stored = view.token(&TokenId::from_bytes([5; 8])).expect("read");
+    assert!(stored.is_some_and(|token| token.access.is_some()));
+    assert_eq!(view.difference(&model).expect("read"), None);
+    snapshots::load_all(&store, snapshots::chunks(&store).0).expect("a valid snapshot");
 }
 
 proptest! {
