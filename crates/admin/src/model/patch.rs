@@ -83,7 +83,7 @@ impl Patch {
             set_primary(wanted.entry(MAIL).or_insert(stored_emails), email);
         }
 
-        let lists_holds = wanted.contains_key(&HOLDS);
+        let lists_holds = wanted.get(&HOLDS).is_some_and(|holds| !holds.is_empty());
         let mut edits = Vec::new();
         for (number, texts) in wanted {
             // Compare before parsing: a value that the reader sees only in part is not valid.
@@ -215,6 +215,22 @@ mod tests {
             patch.edits(Schema::builtin(), Some(&before)),
             Ok(vec![edit])
         );
+    }
+
+    #[test]
+    fn a_request_that_disables_a_user_and_clears_the_holds_leaves_them_disabled() {
+        let before = object(&[(DISABLED, "true"), (HOLDS, "import:hr")]);
+        let null = prost_types::Value { kind: None };
+        let patch = Patch {
+            disabled: Some(true),
+            attributes: Some(Struct {
+                fields: [("holds".to_owned(), null)].into(),
+            }),
+            ..Patch::default()
+        };
+        let edits = patch.edits(Schema::builtin(), Some(&before)).unwrap();
+        let disable = AttributeEdit::set(DISABLED, AttributeValue::Text("true".to_owned()));
+        assert_eq!(edits.last(), Some(&disable));
     }
 
     #[test]
