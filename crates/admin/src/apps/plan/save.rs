@@ -120,7 +120,8 @@ pub async fn save(request: Request, client: &Client, files: &dyn Files) -> Resul
         })
 }
 
-/// Whether an account is what an interrupted creation leaves.
+/// Whether an account looks like what an interrupted creation leaves. Anyone who may set its
+/// description can make it look so.
 pub(super) fn is_unfinished(account: &Account) -> bool {
     let mut descriptions = values(account, DESCRIPTION).iter();
     account.kind == SERVICE
@@ -191,6 +192,9 @@ impl Plan {
             (Intent::Modify(_), None) => Err(stored::not_found(name)),
             (Intent::Modify(_), Some(_)) | (_, None) => Ok(()),
             (_, Some(account)) if is_unfinished(account) => {
+                if self.is_in_use(account, client).await? {
+                    return Err(taken(name));
+                }
                 if values(account, DESCRIPTION) == [self.unfinished_description()] {
                     return Ok(());
                 }
@@ -222,14 +226,18 @@ impl Plan {
 
     /// Whether a service account has credentials, groups, or attributes that the spec does not set.
     async fn is_in_use(&self, account: &Account, client: &Client) -> Result<bool> {
-        let has_own_attribute = account
-            .attributes
-            .iter()
-            .any(|attribute| attribute.name != OPEN_TO && !self.decides(&attribute.name));
-        if account.has_password || !account.groups.is_empty() || has_own_attribute {
+        let is_expected = |name: &str| {
+            name == OPEN_TO || self.decides(name) || (name == DESCRIPTION && is_unfinished(account))
+        };
+        let mut attributes = account.attributes.iter();
+        if account.has_password || attributes.any(|attribute| !is_expected(&attribute.name)) {
             return Ok(true);
         }
         let name = account_name(account);
+        let with_groups = client.get_account_with_groups(&name, Read::Linearizable);
+        if !with_groups.await?.groups.is_empty() {
+            return Ok(true);
+        }
         let tokens = client.tokens(Some(&name), Read::Linearizable);
         let secrets = client.client_secrets(Some(&name), Read::Linearizable);
         Ok(pin!(tokens).try_next().await?.is_some() || pin!(secrets).try_next().await?.is_some())
@@ -279,6 +287,10 @@ impl Plan {
             Err(failure) if failure.is_rejection(&Reason::EtagMismatch) => taken(name),
             Err(failure) => failure,
         };
+        // The request that has created the account may still complete it, or it is not ours at all.
+        if self.existing.is_some() {
+            return Err(failure);
+        }
         match self.undo(&selector, client).await {
             Ok(()) => Err(failure),
             Err(_) => Err(failure
