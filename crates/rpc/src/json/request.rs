@@ -30,6 +30,7 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
     let mut message = Vec::new();
     let parameters = path_parameters(route, parts.uri.path())?;
     let dry_run = put_query(route, parts.uri.query().unwrap_or_default(), &mut message)?;
+    let mut body_etag = None;
     match &route.body {
         Content::Empty if body.is_empty() => {}
         Content::Empty => {
@@ -44,6 +45,7 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
         Content::Json { object, field } => {
             let json = parse_body(&parts.headers, body)?;
             check_path_agrees(&parameters, *field, &json)?;
+            body_etag = json.get("etag").and_then(Value::as_str).map(str::to_owned);
             let mut reader = Reader::new(route.method == Method::PATCH);
             let encoded = reader.object(object, json)?;
             match field {
@@ -60,6 +62,12 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
     }
     for (target, text) in parameters {
         put_target(target, &text, &mut message)?;
+    }
+    // A response that is sent back must not undo later changes, such as the disabling of a user.
+    if let (Some(etag), Some(target)) = (body_etag, &route.etag)
+        && !parts.headers.contains_key(header::IF_MATCH)
+    {
+        put_target(target, &etag, &mut message)?;
     }
     put_headers(route, &parts.headers, &mut message)?;
     Ok(Request { message, dry_run })
