@@ -89,7 +89,8 @@ impl Call<'_> {
             now: UNIX_EPOCH + Duration::from_millis(self.frontend.clock.now().0),
         };
         // The mode prevents changes. A client for dry runs would validate each request of the draft
-        // alone, and reject those that depend on an earlier one.
+        // alone, and reject those that depend on an earlier one. Each request is authenticated
+        // again, so a revocation stops the run.
         let client = crate::client(self.frontend, self.caller.clone().after_request());
         let mut response = Response::default();
         let error = match apply::run(documents, options, &client, &files, &mut response).await? {
