@@ -163,12 +163,9 @@ impl Call<'_> {
         self,
         request: TestProviderRequest,
     ) -> CallResult<TestProviderResponse> {
-        let error = match self
-            .service
-            .providers()
-            .test(self.caller, &request.name)
-            .await
-        {
+        let provider = self.provider(&request.name).await?.value;
+        let name = provider.settings.unwrap_or_default().name;
+        let error = match self.service.providers().test(self.caller, &name).await {
             Ok(()) => String::new(),
             // A failure of the provider is the result of the test, not an error of the call.
             Err(error @ (Error::Protocol(_) | Error::Unreachable(_))) => error.to_string(),

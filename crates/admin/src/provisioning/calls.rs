@@ -90,6 +90,7 @@ impl Call<'_> {
         self,
         request: TestReceiverRequest,
     ) -> CallResult<TestReceiverResponse> {
+        self.target(&request.app, &request.protocol).await?;
         let app = convert::account_name(&request.app)?;
         let protocol = protocol(&request.protocol)?;
         let sent = self
@@ -121,6 +122,7 @@ impl Call<'_> {
         self,
         request: PreviewDeliveriesRequest,
     ) -> CallResult<PreviewDeliveriesResponse> {
+        self.target(&request.app, &request.protocol).await?;
         let selector = (
             &convert::account_name(&request.app)?,
             protocol(&request.protocol)?,

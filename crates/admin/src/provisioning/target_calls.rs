@@ -186,8 +186,8 @@ impl Call<'_> {
         .await
     }
 
-    /// Reads a target for an admin. `app` is a resource name.
-    async fn target(self, app: &str, protocol_name: &str) -> CallResult<Receiver> {
+    /// Reads a target for an admin, or fails with `TARGET_NOT_FOUND`. `app` is a resource name.
+    pub(super) async fn target(self, app: &str, protocol_name: &str) -> CallResult<Receiver> {
         let protocol = protocol(protocol_name)?;
         // An empty name would list the targets of all apps.
         crate::convert::account_name(app)?;
