@@ -78,14 +78,29 @@ impl Call<'_> {
         let spec = spec(&target, None, &merged.header)?;
         let client = self.client();
         let edits = spec.edits(&Names::read(&client, Read::Stale).await?)?;
-        client
-            .update_account(account_update(app.clone(), edits))
-            .await?;
-        let has_header = mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "header"));
-        if has_header && spec.protocol == Protocol::Webhook {
-            let control = Control::Header(merged.header);
-            self.control(app.to_string(), given.protocol, control, String::new())
-                .await?;
+        let update = account_update(app.clone(), edits);
+        let sets_header = spec.protocol == Protocol::Webhook
+            && mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "header"));
+        let set_header = |header| {
+            let protocol = given.protocol.clone();
+            self.control(
+                app.to_string(),
+                protocol,
+                Control::Header(header),
+                String::new(),
+            )
+        };
+        let keeps_url = stored
+            .target
+            .is_some_and(|old| old.address == target.address);
+        if sets_header && !keeps_url {
+            // Neither URL may get the header of the other, so the webhook has none in between.
+            client.dry_run().update_account(update.clone()).await?;
+            set_header(String::new()).await?;
+        }
+        client.update_account(update).await?;
+        if sets_header {
+            set_header(merged.header).await?;
         }
         if self.caller.dry_run {
             return self.at_current_revision(target);
