@@ -88,9 +88,9 @@ impl Call<'_> {
 
 fn parse(reader: &Reader, request: &SetPolicyRequest) -> Result<Policy, CallError> {
     use proto::policy::Scope as Requested;
-    let invalid = |field: &str, expected| {
-        CallError::from(RequestError::Value {
-            attribute: field.to_owned(),
+    let invalid = |field, expected| {
+        CallError::from(RequestError::Argument {
+            field,
             why: ValueError::Shape { expected },
         })
     };

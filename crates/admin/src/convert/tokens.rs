@@ -60,8 +60,8 @@ pub(crate) fn new_client_secret(
 }
 
 fn label(text: &str) -> Result<TokenLabel, RequestError> {
-    TokenLabel::parse(text).map_err(|why| RequestError::Value {
-        attribute: "label".to_owned(),
+    TokenLabel::parse(text).map_err(|why| RequestError::Argument {
+        field: "label",
         why,
     })
 }
@@ -85,8 +85,8 @@ fn lifetime_ms(lifetime: Option<Duration>, seconds: u64) -> Result<Option<u64>, 
 }
 
 fn invalid_lifetime(expected: &'static str) -> RequestError {
-    RequestError::Value {
-        attribute: "lifetime".to_owned(),
+    RequestError::Argument {
+        field: "lifetime",
         why: ValueError::Shape { expected },
     }
 }

@@ -51,8 +51,8 @@ impl Call<'_> {
                 members,
                 duration_ms: request.duration.map(duration_ms).transpose()?,
                 expires: expires.transpose()?,
-                reason: parse_reason(&request.reason).map_err(|why| RequestError::Value {
-                    attribute: "reason".to_owned(),
+                reason: parse_reason(&request.reason).map_err(|why| RequestError::Argument {
+                    field: "reason",
                     why,
                 })?,
             };
@@ -137,9 +137,9 @@ fn duration_ms(duration: prost_types::Duration) -> Result<u64, RequestError> {
         .ok_or_else(|| invalid("duration", "between one second and 100 years"))
 }
 
-fn invalid(field: &str, expected: &'static str) -> RequestError {
-    RequestError::Value {
-        attribute: field.to_owned(),
+fn invalid(field: &'static str, expected: &'static str) -> RequestError {
+    RequestError::Argument {
+        field,
         why: ValueError::Shape { expected },
     }
 }

@@ -22,8 +22,8 @@ impl Call<'_> {
     ) -> CallResult<()> {
         let group = convert::group_name(&request.name)?;
         let id = convert::request_id(&request.request_id)?;
-        let reason = parse_reason(&request.reason).map_err(|why| RequestError::Value {
-            attribute: "reason".to_owned(),
+        let reason = parse_reason(&request.reason).map_err(|why| RequestError::Argument {
+            field: "reason",
             why,
         })?;
         Ok(self

@@ -61,10 +61,7 @@ impl Call<'_> {
         request: SendTestMailRequest,
     ) -> CallResult<SendTestMailResponse> {
         let to = AttributeSyntax::Mail.parse(&request.to);
-        let to = to.map_err(|why| RequestError::Value {
-            attribute: "mail".to_owned(),
-            why,
-        })?;
+        let to = to.map_err(|why| RequestError::Argument { field: "to", why })?;
         let (frontend, to) = (self.frontend, to.to_string());
         let sent = frontend.send_test_email(self.caller, &to).await?;
         let email = frontend.email();
