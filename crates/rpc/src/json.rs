@@ -159,7 +159,14 @@ async fn call(
     }
     caller.dry_run = request.dry_run && route.dry_run.is_none();
 
-    let answer = (route.call)(Call::new(frontend, &caller), request.message.into()).await?;
+    let call = Call::new(frontend, &caller);
+    // Many methods take either kind of account, and do not know the path.
+    if route.is_write()
+        && let Some((kind, account)) = &request.account
+    {
+        call.check_account_kind(*kind, account).await?;
+    }
+    let answer = (route.call)(call, request.message.into()).await?;
     let mut response = respond(route, &answer.value, request.dry_run);
     let revision = HeaderValue::from(answer.revision.0);
     response.headers_mut().insert(REVISION_HEADER, revision);

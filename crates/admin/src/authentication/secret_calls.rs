@@ -7,7 +7,7 @@ use quorid_api::{
         ListClientSecretsResponse, RevokeClientSecretRequest,
     },
 };
-use quorid_directory::{ObjectSelector, TokenPurpose, app::App, is_oauth_client};
+use quorid_directory::{DirectoryObject, ObjectSelector, TokenPurpose, app::App, is_oauth_client};
 use quorid_service::ReadConsistency;
 use zeroize::Zeroizing;
 
@@ -33,7 +33,12 @@ impl Call<'_> {
             usize::MAX,
             consistency,
         );
-        Ok(page.await?.map(|mut page| {
+        let page = page.await?;
+        // The secrets of a former app stay listed, so that they can be revoked.
+        if page.value.items.is_empty() {
+            self.find_app(&app).await?;
+        }
+        Ok(page.map(|mut page| {
             page.items.sort_by_key(|item| item.token.created.time);
             ListClientSecretsResponse {
                 secrets: page.items.iter().map(convert::token).collect(),
@@ -83,20 +88,25 @@ impl Call<'_> {
     /// Rejects an account that would never use a client secret. A missing one is left to the
     /// command.
     async fn check_confidential(self, app: &ObjectSelector) -> Result<(), CallError> {
-        let objects = self.service.objects();
-        let reader = objects.reader(self.caller, ReadConsistency::Linearizable);
-        let Some(app) = reader.await?.find(app)? else {
-            return Ok(());
-        };
-        let name = app.username();
-        if !is_oauth_client(&app) {
-            let kind = ErrorKind::NotFound(Reason::AccountNotFound);
-            return Err(Error::new(kind, format!("`{name}` is not an app")).into());
-        }
-        if App::parse(&app).is_public {
+        if let Some(app) = self.find_app(app).await?
+            && App::parse(&app).is_public
+        {
+            let name = app.username();
             let why = format!("the app `{name}` is public and has no client secret");
             return Err(Error::refused(Reason::InvalidValue, why).into());
         }
         Ok(())
+    }
+
+    /// Reads an account, and fails if it exists but is not an app.
+    async fn find_app(self, app: &ObjectSelector) -> Result<Option<DirectoryObject>, CallError> {
+        let objects = self.service.objects();
+        let reader = objects.reader(self.caller, ReadConsistency::Linearizable);
+        let account = reader.await?.find(app)?;
+        if let Some(other) = account.as_ref().filter(|account| !is_oauth_client(account)) {
+            let why = format!("`{}` is not an app", other.username());
+            return Err(Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why).into());
+        }
+        Ok(account)
     }
 }

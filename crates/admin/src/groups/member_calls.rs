@@ -18,7 +18,8 @@ use super::resource_calls::message;
 use crate::{
     call::{Call, CallResult},
     convert,
-    status::RequestError,
+    model::resource::wrong_kind,
+    status::{CallError, RequestError},
 };
 
 /// Maximum number of members in a request. One with a request ID must fit into a single command.
@@ -35,7 +36,7 @@ impl Call<'_> {
         let expected_version = convert::expected_version(&request.etag)?;
         let id = convert::request_id(&request.request_id)?;
         let has_term = has_term(&request)?;
-        let members = new_members(request.new_members)?;
+        let members = self.new_members(request.new_members).await?;
         if members.is_empty() {
             return Err(invalid("members", "at least one member").into());
         }
@@ -97,20 +98,42 @@ impl Call<'_> {
         };
         Ok(self.change_members(change).await?.map(drop))
     }
-}
 
-pub(super) fn new_members(lists: Option<NewMembers>) -> Result<Vec<ObjectSelector>, RequestError> {
-    let lists = lists.unwrap_or_default();
-    let count = lists.members.len() + lists.member_services.len() + lists.member_groups.len();
-    if count > MEMBERS_MAX {
-        return Err(invalid("members", "at most 1,000 members in one request"));
+    /// Parses the lists of a request, and rejects an account that is in the list of the other kind.
+    pub(super) async fn new_members(
+        self,
+        lists: Option<NewMembers>,
+    ) -> Result<Vec<ObjectSelector>, CallError> {
+        let lists = lists.unwrap_or_default();
+        let count = lists.members.len() + lists.member_services.len() + lists.member_groups.len();
+        if count > MEMBERS_MAX {
+            return Err(invalid("members", "at most 1,000 members in one request").into());
+        }
+        let objects = self.service.objects();
+        let reader = objects.reader(self.caller, ReadConsistency::Linearizable);
+        let reader = reader.await?;
+        let mut members = Vec::new();
+        for (field, kind, names) in [
+            ("members", ObjectKind::User, &lists.members),
+            (
+                "member_services",
+                ObjectKind::Service,
+                &lists.member_services,
+            ),
+        ] {
+            for name in names {
+                let account = convert::account_name(name)?;
+                if let Some(message) = wrong_kind(&reader, kind, &account)? {
+                    return Err(RequestError::Field { field, message }.into());
+                }
+                members.push(account);
+            }
+        }
+        for name in &lists.member_groups {
+            members.push(convert::group_name(name)?);
+        }
+        Ok(members)
     }
-    let accounts = lists.members.iter().chain(&lists.member_services);
-    let groups = lists.member_groups.iter();
-    accounts
-        .map(|name| convert::account_name(name))
-        .chain(groups.map(|name| convert::group_name(name)))
-        .collect()
 }
 
 /// Whether a request says how long its memberships last. Fails if it does so in several ways.

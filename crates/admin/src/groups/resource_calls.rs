@@ -8,7 +8,6 @@ use quorid_api::proto::{
 use quorid_directory::{GROUP_NAME, ObjectKind};
 use quorid_service::VisibleObject;
 
-use super::member_calls::new_members;
 use crate::{
     call::{Call, CallResult},
     convert,
@@ -54,7 +53,7 @@ impl Call<'_> {
         request: CreateDirectoryGroupRequest,
     ) -> CallResult<DirectoryGroup> {
         let patch = patch(request.group.unwrap_or_default(), &Mask::default());
-        let members = new_members(request.new_members)?;
+        let members = self.new_members(request.new_members).await?;
         let created = self.create_resource(KIND, patch, members, &request.request_id);
         let mut group = created.await?.map(|shown| message(&shown));
         self.clear_provisional(&mut group.value.etag, Some(&mut group.value.id));

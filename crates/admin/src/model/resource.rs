@@ -1,20 +1,22 @@
 //! The calls that users, service accounts and groups share as typed resources.
 
 use prost_types::Struct;
-use quorid_api::proto::ReadOptions;
+use quorid_api::{AccountName, Reason, proto::ReadOptions};
 use quorid_directory::{
     DISABLED, GROUP_NAME, LOGIN_NAME, ObjectKind, ObjectSelector, REAL_NAME, Rejection,
 };
 use quorid_service::{
     ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups, PasswordChange,
-    ServiceError, VisibleObject,
+    ReadConsistency, Reader, ServiceError, VisibleObject,
 };
+use tonic::Status;
 
 use super::{attributes::to_struct, patch::Patch};
 use crate::{
+    Error, ErrorKind,
     call::{Call, CallResult},
     convert,
-    status::RequestError,
+    status::{CallError, RequestError, to_status},
 };
 
 impl Call<'_> {
@@ -112,6 +114,22 @@ impl Call<'_> {
         Ok(objects.delete(self.caller, deletion).await?.map(drop))
     }
 
+    /// Fails with `ACCOUNT_NOT_FOUND` if the account with this name or ID is not of this kind. A
+    /// missing account is left to the call.
+    pub async fn check_account_kind(self, kind: ObjectKind, account: &str) -> Result<(), Status> {
+        let Ok(account) = convert::account_name(&AccountName::meant_by(account).to_string()) else {
+            return Ok(());
+        };
+        let objects = self.service.objects();
+        let reader = objects.reader(self.caller, ReadConsistency::Linearizable);
+        let reader = reader.await.map_err(to_status)?;
+        let Some(why) = wrong_kind(&reader, kind, &account).map_err(to_status)? else {
+            return Ok(());
+        };
+        let error = Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why);
+        Err(CallError::from(error).into())
+    }
+
     /// In a dry run, clears the etag and the ID of a new object. The real call would return others.
     pub(crate) fn clear_provisional(self, etag: &mut String, new_id: Option<&mut String>) {
         if self.caller.dry_run {
@@ -119,6 +137,23 @@ impl Call<'_> {
             new_id.into_iter().for_each(String::clear);
         }
     }
+}
+
+/// The error message if the reader sees this account, and it is not of this kind.
+pub(crate) fn wrong_kind(
+    reader: &Reader,
+    kind: ObjectKind,
+    account: &ObjectSelector,
+) -> Result<Option<String>, ServiceError> {
+    let other = reader.find(account)?.filter(|found| found.kind != kind);
+    Ok(other.map(|other| {
+        let name = other.username();
+        if kind == ObjectKind::User {
+            format!("`{name}` is a service account, not a user")
+        } else {
+            format!("`{name}` is a user, not a service account")
+        }
+    }))
 }
 
 fn selector(kind: ObjectKind, name: &str) -> Result<ObjectSelector, RequestError> {

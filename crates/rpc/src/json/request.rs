@@ -8,6 +8,7 @@ use http::{HeaderMap, Method, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use prost::Message as _;
 use prost_types::FieldMask;
+use quorid_directory::ObjectKind;
 use serde_json::{Map, Value, value::RawValue};
 
 use super::{
@@ -24,6 +25,8 @@ pub(super) const DRY_RUN: &str = "dry_run";
 pub(super) struct Request {
     pub(super) message: Vec<u8>,
     pub(super) dry_run: bool,
+    /// The name or ID of the account in the path, with the kind that the path states.
+    pub(super) account: Option<(ObjectKind, String)>,
 }
 
 pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Request, Problem> {
@@ -60,6 +63,12 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
             }
         }
     }
+    let kind = match route.segments[0].as_str() {
+        "users" => Some(ObjectKind::User),
+        "service-accounts" => Some(ObjectKind::Service),
+        _ => None,
+    };
+    let account = kind.zip(parameters.first().map(|(_, text)| text.clone()));
     for (target, text) in parameters {
         put_target(target, &text, &mut message)?;
     }
@@ -70,7 +79,11 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
         put_target(target, &etag, &mut message)?;
     }
     put_headers(route, &parts.headers, &mut message)?;
-    Ok(Request { message, dry_run })
+    Ok(Request {
+        message,
+        dry_run,
+        account,
+    })
 }
 
 fn path_parameters<'a>(route: &'a Route, path: &str) -> Result<Vec<(&'a Target, String)>, Problem> {
