@@ -14,7 +14,7 @@ use quorid_service::ServiceError;
 
 use super::{
     apply::{self, Finding, Mode, Options, Outcome, Report},
-    difference::{Action, Difference},
+    difference::Difference,
     plan::Progress,
     upload::{self, Texts, Uploads},
 };
@@ -149,10 +149,10 @@ impl Progress for Response {
         Ok(())
     }
 
-    fn failed(&mut self, app: &str, error: Error) -> Result {
+    fn failed(&mut self, difference: &Difference, error: Error) -> Result {
         self.plan.items.push(PlanItem {
             error: error.message,
-            ..item(&Difference::one_sided(Action::Change, "app", app))
+            ..item(difference)
         });
         Ok(())
     }

@@ -316,7 +316,7 @@ impl<'a> Migration<'a> {
                 let context = format!("its member `{}` is missing", members::name(&member));
                 if let Err(error) = add_members(client, matched.id_or_name(), vec![member]).await {
                     progress.failed(
-                        &matched.name,
+                        &Difference::one_sided(Action::Change, "group", &matched.name),
                         tolerate_record_error(error.into())?.context(&context),
                     )?;
                 }
@@ -345,7 +345,7 @@ impl<'a> Migration<'a> {
             let deletion = Difference::one_sided(Action::Delete, kind.label(), &stored.name);
             match self.remove_orphan(*kind, stored, client).await {
                 Ok(()) => progress.done(&deletion, None)?,
-                Err(error) => progress.failed(&stored.name, tolerate_record_error(error)?)?,
+                Err(error) => progress.failed(&deletion, tolerate_record_error(error)?)?,
             }
         }
         Ok(())
@@ -463,6 +463,7 @@ impl<'a> Migration<'a> {
             }
             Err(error) => tolerate_record_error(error)?,
         };
+        let action = matched.id().map_or(Action::Create, |_| Action::Change);
         let outcome = match matched.id().map(str::to_owned) {
             Some(id) => {
                 self.deactivate_failed(kind, &id, client).await?;
@@ -474,7 +475,8 @@ impl<'a> Migration<'a> {
             None => "is left out",
         };
         let context = format!("the {label} `{title}` {outcome}");
-        progress.failed(&name, error.clone().context(&context))?;
+        let difference = Difference::one_sided(action, label, &name);
+        progress.failed(&difference, error.clone().context(&context))?;
         self.match_mut(section, index).state = State::Skipped(error);
         Ok(())
     }

@@ -48,8 +48,8 @@ pub trait Progress {
     /// A difference was applied. `secret` is a newly generated client secret.
     fn done(&mut self, difference: &Difference, secret: Option<&str>) -> Result<(), Self::Error>;
 
-    /// An app has failed. The other apps are still changed.
-    fn failed(&mut self, app: &str, error: Error) -> Result<(), Self::Error>;
+    /// A difference was not applied. The run continues with the others.
+    fn failed(&mut self, difference: &Difference, error: Error) -> Result<(), Self::Error>;
 
     /// A change has a consequence that its author may not expect.
     fn warn(&mut self, warning: &str);
@@ -517,13 +517,16 @@ impl<'a> Plan<'a> {
         let apps = Batch::new(entries, mode, PlannedNames::default(), client, self.files).await?;
         let executed = apps.execute(client, |plan, result| {
             let name = &plan.spec.name;
-            let secret = match result {
-                Ok((app, _)) => app.secret,
-                Err(error) => return progress.failed(name, error),
-            };
             let mut steps = self.objects.iter();
             let step =
                 steps.find(|step| step.spec.is_app() && name_key(&step.difference.name) == *name);
+            let secret = match result {
+                Ok((app, _)) => app.secret,
+                Err(error) => {
+                    let action = step.map_or(Action::Change, |step| step.difference.action);
+                    return progress.failed(&Difference::one_sided(action, "app", name), error);
+                }
+            };
             // An app without a step is reported only if it got a new secret.
             let changes = secret.iter().map(|_| Change::without_values("secret"));
             let only_secret = Difference::changed("app", name, changes.collect());

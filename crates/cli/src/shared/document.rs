@@ -80,8 +80,8 @@ impl Progress for Printer<'_> {
         self.0.out.flush()
     }
 
-    fn failed(&mut self, app: &str, error: quorid_admin::Error) -> CommandResult {
-        report_failure(app, error, self.0)
+    fn failed(&mut self, difference: &Difference, error: quorid_admin::Error) -> CommandResult {
+        report_failure(&difference.name, error, self.0)
     }
 
     fn warn(&mut self, warning: &str) {

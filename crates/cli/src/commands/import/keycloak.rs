@@ -340,10 +340,10 @@ impl Progress for ProgressPrinter<'_> {
         }
     }
 
-    fn failed(&mut self, name: &str, error: quorid_admin::Error) -> CommandResult {
+    fn failed(&mut self, difference: &Difference, error: quorid_admin::Error) -> CommandResult {
         let mut message = error.message;
         message.extend(error.hints.iter().map(|hint| format!("; try: {hint}")));
-        self.report.left_out(NO_LINE, name, message)
+        self.report.left_out(NO_LINE, &difference.name, message)
     }
 
     fn warn(&mut self, warning: &str) {

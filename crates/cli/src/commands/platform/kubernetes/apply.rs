@@ -90,8 +90,8 @@ impl<P: Progress<Error = CommandFailure>> Progress for Collector<P> {
         self.printer.done(difference, None)
     }
 
-    fn failed(&mut self, app: &str, error: quorid_admin::Error) -> CommandResult {
-        self.printer.failed(app, error)
+    fn failed(&mut self, difference: &Difference, error: quorid_admin::Error) -> CommandResult {
+        self.printer.failed(difference, error)
     }
 
     fn warn(&mut self, warning: &str) {
