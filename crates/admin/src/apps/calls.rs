@@ -168,6 +168,10 @@ impl Call<'_> {
     }
 
     async fn change_icon(self, app: &str, image: Vec<u8>) -> CallResult<()> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_admin(self.caller, "changing an app")
+            .await?;
         let app_id = find(app, &self.client()).await?.id;
         let request = ChangeSsoRequest {
             app_icon: Some(AppIcon { app_id, image }),
