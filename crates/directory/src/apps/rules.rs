@@ -201,7 +201,9 @@ impl Violation {
                  for this app"
             ),
             Self::UnknownClaim { claim, .. } => format!("`{name}` has no claim `{claim}`"),
-            Self::NoKind => format!("the app `{name}` needs a redirect URI"),
+            Self::NoKind => {
+                format!("the app `{name}` needs a redirect URI, an API URL or an API to call")
+            }
             Self::PublicWithoutLogin => format!("`{name}` needs a redirect URI to be public"),
             Self::PushedWithoutLogin => {
                 format!("`{name}` has no user logins, so it cannot require pushed requests (PAR)")
