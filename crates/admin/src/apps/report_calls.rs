@@ -306,7 +306,7 @@ fn change(change: Change) -> proto::AccessChange {
 
 fn holder(holder: Holder) -> proto::AccessHolder {
     let (kind, account_kind) = if holder.kind == ObjectKind::Service {
-        ("service", "service")
+        ("service", "service_account")
     } else {
         ("person", "user")
     };
