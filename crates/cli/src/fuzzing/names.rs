@@ -142,9 +142,7 @@ fn id_of_bytes(bytes: &[u8]) {
     assert_eq!(account.to_string().parse(), Ok(account));
     if let Ok(request) = RequestId::from_bytes(bytes) {
         assert_eq!(request.as_bytes(), &bytes);
-        // Clients cannot send the hash of an idempotency key.
-        let expected = (!request.is_key()).then_some(request);
-        assert_eq!(request.to_string().parse().ok(), expected);
+        assert_eq!(request.to_string().parse().ok(), Some(request));
         match request.made_at() {
             RequestEpoch::Revision(seen) => assert!(seen.0 < 1 << 60),
             RequestEpoch::Time(time) => assert!(time.0 < 1 << 48),

@@ -210,8 +210,9 @@ impl fmt::Display for RequestId {
 impl FromStr for RequestId {
     type Err = InvalidRequestId;
 
+    /// Also accepts the text of an id that stands for a key, so that a plan can pass it on.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::from_uuid(parse_hyphenated(text)?)
+        Self::from_bytes(parse_hyphenated(text)?.into_bytes())
     }
 }
 

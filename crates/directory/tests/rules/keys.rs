@@ -53,13 +53,13 @@ fn accept_keys(log: &mut Log, principal: &Principal, keys: &[&str]) {
 }
 
 #[test]
-fn a_key_has_1_to_255_bytes_and_its_hash_is_no_request_id_for_clients() {
+fn a_key_has_1_to_255_bytes_and_its_hash_can_be_passed_on_as_text() {
     for (bytes, is_valid) in [(0, false), (1, true), (255, true), (256, false)] {
         assert_eq!(RequestId::from_key(&"k".repeat(bytes)).is_ok(), is_valid);
     }
     let id = key("create-ana");
     assert_eq!(RequestId::from_bytes(*id.as_bytes()), Ok(id));
-    assert!(id.to_string().parse::<RequestId>().is_err());
+    assert_eq!(id.to_string().parse::<RequestId>(), Ok(id));
 }
 
 #[test]
