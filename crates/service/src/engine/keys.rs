@@ -35,12 +35,36 @@ pub(crate) enum PasswordComparison {
 }
 
 impl DirectoryService {
+    /// Whether the cluster has stored an outcome for this client's idempotency key. The request is
+    /// then a retry, or reuses the key. `false` for a request without a key.
+    pub async fn is_key_used(
+        &self,
+        caller: &Caller,
+        request: Option<RequestId>,
+    ) -> Result<bool, ServiceError> {
+        let Some(key) = request.filter(RequestId::is_key) else {
+            return Ok(false);
+        };
+        self.read_barrier(caller).await?;
+        Ok(self.stored_outcome(caller, key).await?.is_some())
+    }
+
     /// The stored outcome of a request of this client, in this server's state.
     pub(crate) async fn stored_outcome(
         &self,
         caller: &Caller,
         request: RequestId,
     ) -> Result<Option<CommandOutcome>, ServiceError> {
+        let id = self.outcome_id(caller, request).await?;
+        Ok(self.node.read()?.outcome(&id)?)
+    }
+
+    /// The id under which the outcome of a request of this client is stored.
+    pub(crate) async fn outcome_id(
+        &self,
+        caller: &Caller,
+        request: RequestId,
+    ) -> Result<RequestId, ServiceError> {
         let client = match &caller.admin {
             Some(name) => ChangeAuthor::Admin(name.clone()),
             None if request.is_key() && caller.has_login() => {
@@ -48,7 +72,7 @@ impl DirectoryService {
             }
             None => ChangeAuthor::Unauthenticated,
         };
-        Ok(self.node.read()?.outcome(&request.scoped_to(&client))?)
+        Ok(request.scoped_to(&client))
     }
 
     /// The response to an earlier attempt that changed an object, if this server has applied one.

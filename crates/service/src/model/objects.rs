@@ -345,7 +345,8 @@ impl<'a> Objects<'a> {
         let consistency = ReadConsistency::Linearizable;
         let (view, visibility) = self.service.authorize_reader(caller, consistency).await?;
         if let Some(request) = request
-            && let Some(outcome) = view.outcome(&request)?
+            && let id = self.service.outcome_id(caller, request).await?
+            && let Some(outcome) = view.outcome(&id)?
             && let Ok(Effect::Object(change)) = outcome.result
             && change.change_kind != ObjectChangeKind::Created
             && change.kind == kind

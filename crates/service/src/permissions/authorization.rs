@@ -174,7 +174,7 @@ impl Permissions<'_> {
             return Ok(());
         }
         // A retry only gets its first outcome again.
-        match self.service.node.read()?.outcome(&command.request)? {
+        match self.service.node.read()?.outcome(&command.outcome_id())? {
             Some(_) => Ok(()),
             None => Err(AccessDenied::OwnDeletion.into()),
         }

@@ -6,8 +6,8 @@ use std::{
 };
 
 use quorid_directory::{
-    LoginPageAppearance, ObjectView as _, Operation, RequestId, Revision, SigningKeyRotationStep,
-    Site, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
+    Effect, LoginPageAppearance, ObjectView as _, Operation, RequestId, Revision,
+    SigningKeyRotationStep, Site, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
 };
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
@@ -169,7 +169,7 @@ impl Sso<'_> {
         for _ in 0..ATTEMPTS_MAX {
             self.service.read_barrier(caller).await?;
             if let Some(request) = change.renewal_request
-                && self.has_renewed_keys(request)?
+                && self.has_renewed_keys(request.scoped_to(&principal.actor()))?
             {
                 return Ok(self.read_overview()?);
             }
@@ -215,11 +215,13 @@ impl Sso<'_> {
 
     /// Whether an earlier attempt of this request has renewed the keys. The state machine cannot
     /// recognize the retry, because it is based on a later version of the configuration.
-    fn has_renewed_keys(self, request: RequestId) -> Result<bool, Fault> {
+    fn has_renewed_keys(self, outcome_id: RequestId) -> Result<bool, Fault> {
         let view = self.service.node.read()?;
         let epoch = view.login_epoch()?;
-        let outcome = view.outcome(&request)?;
-        Ok(outcome.is_some_and(|outcome| outcome.result.is_ok() && outcome.revision <= epoch))
+        let outcome = view.outcome(&outcome_id)?;
+        Ok(outcome.is_some_and(|outcome| {
+            matches!(outcome.result, Ok(Effect::Directory)) && outcome.revision <= epoch
+        }))
     }
 
     /// Computes the configuration that a change leads to. The initial setup and `renews_keys`

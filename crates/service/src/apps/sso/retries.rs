@@ -3,7 +3,7 @@
 //! Such a request is planned against the current state, so its retry would not send the same
 //! commands again. Only its last command has the request ID.
 
-use quorid_directory::{Effect, ObjectChangeSummary, Rejection, RequestId, StateView as _};
+use quorid_directory::{Effect, ObjectChangeSummary, Rejection, RequestId};
 
 use super::Sso;
 use crate::{AtRevision, Caller, ServiceError};
@@ -16,14 +16,13 @@ impl Sso<'_> {
         caller: &Caller,
         request: Option<RequestId>,
     ) -> Result<Option<AtRevision<ObjectChangeSummary>>, ServiceError> {
-        let view = self
-            .service
+        self.service
             .read_as_admin(caller, "changing an app")
             .await?;
         let Some(request) = request else {
             return Ok(None);
         };
-        let Some(outcome) = view.outcome(&request)? else {
+        let Some(outcome) = self.service.stored_outcome(caller, request).await? else {
             return Ok(None);
         };
         let revision = outcome.revision;
