@@ -72,6 +72,10 @@ impl Frontend {
         if !reset.had_factors || caller.dry_run {
             return FactorResetEmailOutcome::NotNeeded;
         }
+        if reset.is_keyed_retry {
+            let why = "a retry sends no email; the first request may have sent one";
+            return FactorResetEmailOutcome::NotSent(why.to_owned());
+        }
         let account = &reset.owner.login_name;
         match self.email_reset(reset).await {
             Ok(()) => {

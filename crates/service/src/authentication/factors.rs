@@ -110,6 +110,8 @@ pub struct SecondFactorReset {
     pub owner: Recipient,
     /// Whether the account had a second factor before the reset.
     pub had_factors: bool,
+    /// Whether an earlier request with the same idempotency key has made the reset.
+    pub is_keyed_retry: bool,
 }
 
 /// The service's operations for second factors and the logins in a browser.
@@ -251,6 +253,7 @@ impl Factors<'_> {
             factor: None,
         };
         self.service.check_before_proposal(caller, request).await?;
+        let is_keyed_retry = self.service.is_key_used(caller, request).await?;
         let proposed = self.service.propose(caller, principal, request, operation);
         let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
@@ -264,13 +267,14 @@ impl Factors<'_> {
             account.version == revision
         };
         let username = account.username();
-        if had_factors && !caller.dry_run {
+        if had_factors && !caller.dry_run && !is_keyed_retry {
             info!(event = "factors_reset", login_name = username, %by, "{by} reset MFA for {username:?}");
         }
         let value = SecondFactorReset {
             account: account.id,
             owner: Recipient::new(&account),
             had_factors,
+            is_keyed_retry,
         };
         Ok(AtRevision { value, revision })
     }
