@@ -6,13 +6,13 @@ use quorid_api::proto::{
 };
 use quorid_directory::{
     DISABLED, DirectoryObject, InvitationObstacle, LOGIN_NAME, MAIL, ObjectKind, ObjectSelector,
-    REAL_NAME,
+    REAL_NAME, RequestId,
 };
 use quorid_service::{ServiceError, VisibleObject};
 
 use crate::{
     call::{Call, CallResult},
-    convert::{pages, timestamp},
+    convert::{self, pages, timestamp},
     model::{
         patch::{Mask, Patch},
         resource,
@@ -75,7 +75,9 @@ impl Call<'_> {
             .await?;
         let mut user = message(&created.value);
         if request.invite {
-            user.invitation = Some(outcome(self.invite_new(&created.value.object).await));
+            let creation = convert::request_id(&request.request_id)?;
+            let invited = self.invite_new(&created.value.object, creation).await;
+            user.invitation = Some(outcome(invited));
         }
         self.clear_provisional(&mut user.etag, Some(&mut user.id));
         Ok(created.map(|_| user))
@@ -99,15 +101,19 @@ impl Call<'_> {
     async fn invite_new(
         self,
         user: &DirectoryObject,
+        creation: Option<RequestId>,
     ) -> Result<Option<InvitationObstacle>, ServiceError> {
         let invitations = self.service.account_invitations();
         if self.caller.dry_run {
             return invitations.obstacle(self.caller, user).await;
         }
-        // The request ID belongs to the creation. Without `resend`, a retry sends no second email.
+        // A key of its own keeps a retry from renewing an invitation that was cancelled since.
+        let key = creation.filter(RequestId::is_key).map(|key| {
+            RequestId::from_key(&format!("invitation of {key}")).expect("the text is short")
+        });
         let resend = false;
         let accounts = [ObjectSelector::AccountId(user.id)];
-        let outcomes = invitations.request(self.caller, &accounts, resend, None);
+        let outcomes = invitations.request(self.caller, &accounts, resend, key);
         let outcomes = outcomes.await?.value;
         Ok(outcomes.first().and_then(|outcome| outcome.obstacle))
     }

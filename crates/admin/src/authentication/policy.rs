@@ -115,7 +115,8 @@ impl Policy {
         if is_required && matches!(service.sso().availability()?, SsoAvailability::Off) {
             return Err(PolicyError::WithoutSso);
         }
-        if self.is_set(&settings) == is_required {
+        // With a used key, the command returns the first result, or rejects another request.
+        if self.is_set(&settings) == is_required && !service.is_key_used(caller, request).await? {
             return Ok(false);
         }
         if let Some(object) = self.object() {
