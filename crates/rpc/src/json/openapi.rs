@@ -76,7 +76,7 @@ impl Schemas {
                 operation["requestBody"] = json!({
                     "required": true,
                     "description": field.description,
-                    "content": file_content("application/octet-stream"),
+                    "content": file_content(),
                 });
             }
         }
@@ -131,7 +131,12 @@ impl Schemas {
                 json!({JSON: {"schema": self.object(object, Use::Response)}})
             }
             Reply::Map(field) => json!({JSON: {"schema": self.value(&field.shape, Use::Response)}}),
-            Reply::File { .. } => file_content("*/*"),
+            Reply::File { .. } => {
+                // The type depends on the format. Client generators need one that they know.
+                let mut content = file_content();
+                content["*/*"] = json!({});
+                content
+            }
         };
         if matches!(&route.reply, Reply::Json { object, .. } if object.failure().is_some()) {
             responses["409"] = error;
@@ -247,6 +252,6 @@ fn operation_id(route: &Route) -> String {
     }
 }
 
-fn file_content(media_type: &str) -> Value {
-    json!({media_type: {"schema": {"type": "string", "format": "binary"}}})
+fn file_content() -> Value {
+    json!({"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}})
 }
