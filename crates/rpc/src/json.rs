@@ -60,8 +60,9 @@ const LOGIN_AGE_MAX: Duration = Duration::from_millis(250);
 /// Creates the router of the JSON API.
 pub fn router(frontend: &Arc<Frontend>) -> Router {
     let document = async || ([(header::CONTENT_TYPE, JSON)], OPENAPI.as_str());
+    let document = get(document).fallback(async || Problem::no_route(&["GET"]));
     Router::new()
-        .route(&format!("{PATH}/openapi.json"), get(document))
+        .route(&format!("{PATH}/openapi.json"), document)
         .route(PATH, any(handle))
         .route(&format!("{PATH}/"), any(handle))
         .route(&format!("{PATH}/{{*rest}}"), any(handle))
