@@ -27,13 +27,18 @@ impl Call<'_> {
         self,
         request: UpdateSettingsRequest,
     ) -> CallResult<SettingValues> {
-        let stored = self
-            .get_settings(GetSettingsRequest {})
-            .await?
-            .value
-            .settings;
-        let given = request.values.unwrap_or_default().fields.into_iter();
-        let changes = given.map(|(name, value)| change(name, value, &stored));
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_admin(self.caller, "changing the directory settings")
+            .await?;
+        let stored = self.get_settings(GetSettingsRequest {}).await?;
+        let given = request.values.unwrap_or_default().fields;
+        if given.is_empty() {
+            return Ok(stored.map(values));
+        }
+        let changes = given
+            .into_iter()
+            .map(|(name, value)| change(name, value, &stored.value.settings));
         let request = ChangeSettingsRequest {
             changes: changes.collect::<Result<_, _>>()?,
             request_id: request.request_id,
