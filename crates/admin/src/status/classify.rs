@@ -16,7 +16,8 @@ pub fn http_status(status: &Status) -> StatusCode {
     match reason(status) {
         Reason::InvalidSetting => StatusCode::BAD_REQUEST,
         Reason::ChangesGone => StatusCode::GONE,
-        Reason::EtagMismatch => StatusCode::PRECONDITION_FAILED,
+        // RFC 9110 knows no malformed etags, only those that do not match.
+        Reason::EtagMismatch | Reason::InvalidEtag => StatusCode::PRECONDITION_FAILED,
         // Not 409, which scripts commonly take to mean that the object already exists.
         Reason::RequestReused => StatusCode::UNPROCESSABLE_ENTITY,
         Reason::InsufficientStorage => StatusCode::INSUFFICIENT_STORAGE,
