@@ -178,6 +178,7 @@ fn attribute_field(attribute: &str) -> String {
     match attribute {
         "login_name" => "username".to_owned(),
         "real_name" => "full_name".to_owned(),
+        "group_name" => "name".to_owned(),
         _ => format!("attributes.{attribute}"),
     }
 }

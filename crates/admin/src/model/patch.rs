@@ -80,6 +80,7 @@ impl Patch {
         if let Some(email) = self.email
             && email != stored_emails.first().map_or("", String::as_str)
         {
+            check_email(schema, &email)?;
             set_primary(wanted.entry(MAIL).or_insert(stored_emails), email);
         }
 
@@ -106,6 +107,19 @@ impl Patch {
         }
         Ok(edits)
     }
+}
+
+/// Validates the field `email`, so that an error names it instead of the attribute.
+fn check_email(schema: &Schema, email: &str) -> Result<(), RequestError> {
+    if !email.is_empty()
+        && let Err(RequestError::Value { why, .. }) = replace(schema, MAIL, &[email.to_owned()])
+    {
+        return Err(RequestError::Argument {
+            field: "email",
+            why,
+        });
+    }
+    Ok(())
 }
 
 /// Replaces the first email address. An empty `primary` removes all of them.

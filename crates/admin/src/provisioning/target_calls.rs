@@ -8,7 +8,7 @@ use quorid_directory::provisioning::Protocol;
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::{
     AtRevision,
-    provisioning::{State, normalize_header, webhook_secret},
+    provisioning::{State, check_secret, normalize_header, webhook_secret},
     secret_fingerprint,
 };
 use zeroize::Zeroizing;
@@ -51,6 +51,11 @@ impl Call<'_> {
         let mut spec = spec(&target, preset, &request.header)?;
         spec.paused = request.paused;
         let secret = Secret::new(spec.protocol, request.secret);
+        // The errors of `add` name no field.
+        check_secret(spec.protocol, &secret.text)
+            .map_err(|why| CallError::invalid_setting("secret", why))?;
+        normalize_header(&request.header)
+            .map_err(|why| CallError::invalid_setting("header", why))?;
         let mut added = Box::pin(spec.add(&secret.text, &request.header, &self.client())).await?;
         if self.caller.dry_run {
             added.options = target.options;

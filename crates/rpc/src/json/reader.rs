@@ -69,11 +69,13 @@ impl Reader {
                 continue;
             }
             let value = json.remove(&field.key);
-            if value.is_some() {
+            let is_given = value.is_some();
+            if is_given {
                 self.given.push(path);
             }
             let Some(value) = value.filter(|value| !value.is_null()) else {
-                if field.rule.required && !self.is_patch {
+                // A PATCH may omit a required field, but cannot clear it.
+                if field.rule.required && (is_given || !self.is_patch) {
                     return Err(Problem::invalid(&field.key, "is required"));
                 }
                 continue;
