@@ -237,13 +237,15 @@ pub(super) fn option<T: Message + Default>(options: &DynamicMessage, name: &str)
     Some(rule.expect("the type was generated from the same file"))
 }
 
-/// Returns the comment above a definition, with each paragraph on one line.
+/// Returns the comment above a definition, with each paragraph on one line. Paragraphs about gRPC
+/// are left out.
 pub(super) fn comment(file: &FileDescriptor, path: &[i32]) -> String {
     let source = file.file_descriptor_proto().source_code_info.iter();
     let mut locations = source.flat_map(|source| &source.location);
     let location = locations.find(|location| location.path == path);
     let text = location.map_or("", |location| location.leading_comments());
     let one_line = |paragraph: &str| paragraph.split_whitespace().collect::<Vec<_>>().join(" ");
-    let paragraphs: Vec<_> = text.split("\n\n").map(one_line).collect();
+    let mut paragraphs: Vec<_> = text.split("\n\n").map(one_line).collect();
+    paragraphs.retain(|paragraph| !paragraph.starts_with("In gRPC"));
     paragraphs.join("\n\n")
 }
