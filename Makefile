@@ -90,7 +90,7 @@ docker-demo: ## Run the demonstration in three containers (needs Docker and Dock
 surface: ## Record what is new in the public interface: compatibility/surface
 	UPDATE_SURFACE=1 $(TEST) --lib --test commands surface
 
-reference: ## Write the generated pages and tables of the manual: commands, presets, settings, attributes, metrics
+reference: ## Write the generated pages and tables of the manual: commands, JSON routes, presets, settings, attributes, metrics
 	UPDATE_REFERENCE=1 $(TEST) --lib tests::reference::
 
 sim-build:

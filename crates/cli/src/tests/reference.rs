@@ -3,6 +3,7 @@
 
 mod commands;
 mod config_keys;
+mod json_routes;
 mod presets;
 mod remedies;
 mod tables;
