@@ -10,7 +10,7 @@
 //!
 //! **Invariant:** a built-in attribute with a number above 25 *yields its name*: if a custom
 //! attribute has the same name, the built-in one is renamed. So code finds it by number, with
-//! `Schema::by_builtin_name` or, in a client, with `Names` of `plans`.
+//! `Schema::by_builtin_name` or, in a client, with `Names` of `admin`.
 //!
 //! docs/decisions/objects.md has the reasons.
 
