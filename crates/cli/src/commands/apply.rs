@@ -110,19 +110,7 @@ pub(crate) async fn run_with(
             } else {
                 NO_DIFFERENCES
             });
-            if !context.out.is_json() {
-                return Ok(());
-            }
-            // The keys are those of a change, so that scripts can treat all lines alike.
-            context.out.json(&json!({
-                "kind": "directory",
-                "name": "",
-                "action": "none",
-                "fields": [],
-                "changes": [],
-                "members": 0,
-                "dry_run": args.dry_run,
-            }))
+            Ok(())
         }
         Outcome::Checked(check) => conclude(&check, context),
         Outcome::NeedsForce(why) => {

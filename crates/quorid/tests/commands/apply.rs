@@ -94,10 +94,7 @@ impl CliTestCluster {
         let exit = ended.status.code().expect("an exit code");
         assert!(exit < 2, "{}", String::from_utf8_lossy(&ended.stderr));
         let lines = serde_json::Deserializer::from_slice(&ended.stdout).into_iter();
-        let mut lines: Vec<Value> = lines.collect::<Result<_, _>>().expect("JSON");
-        assert!(!lines.is_empty() || exit != 0 || options.contains(&"--check"));
-        lines.retain(|line| line["action"] != "none");
-        (exit, lines)
+        (exit, lines.collect::<Result<_, _>>().expect("JSON"))
     }
 
     async fn accepts_secret(&self, secret: &str) -> bool {
