@@ -2,6 +2,10 @@
 //!
 //! A *policy* requires MFA or re-authentication of some users. For everybody and for roles, it is a
 //! directory setting; for a group or an app, it is a flag on that object.
+//!
+//! [`Policy`] works on a server's own directory, and [`plan::Plan`] through a client.
+
+pub mod plan;
 
 use quorid_directory::{
     AttributeEdit, AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginRequirement,
@@ -89,12 +93,7 @@ impl Policy {
     pub fn validate(&self) -> Result<(), PolicyError> {
         match &self.scope {
             Scope::Everybody if self.setting().is_none() => Err(PolicyError::NotForEverybody),
-            // A flag that is set must stay removable, even if its account is no longer an app.
-            Scope::App(app) if !is_app(app) && !self.requirement.is_set_by(app) => {
-                // An API can require MFA, but not re-authentication.
-                if is_api(app) && self.requirement == LoginRequirement::SecondFactor {
-                    return Ok(());
-                }
+            Scope::App(app) if !can_hold(app, self.requirement) => {
                 Err(PolicyError::NotAnApp(app.name().to_owned()))
             }
             Scope::Everybody | Scope::Roles | Scope::Group(_) | Scope::App(_) => Ok(()),
@@ -211,6 +210,16 @@ pub(super) async fn authorize(
     let what = "changing an authentication policy";
     service.permissions().authorize_admin(caller, what).await?;
     Ok(())
+}
+
+/// Whether an account can be the scope of a requirement.
+fn can_hold(account: &DirectoryObject, requirement: LoginRequirement) -> bool {
+    // A flag that is set must stay removable, even if its account is no longer an app.
+    if is_app(account) || requirement.is_set_by(account) {
+        return true;
+    }
+    // An API can require MFA, but not re-authentication.
+    is_api(account) && requirement == LoginRequirement::SecondFactor
 }
 
 fn member_of_any(groups: &[DirectoryObject]) -> SearchFilter {

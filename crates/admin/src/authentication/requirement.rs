@@ -61,7 +61,7 @@ pub struct Impact {
 
 impl Impact {
     /// Reads from the directory whom a requirement affects.
-    async fn read(
+    pub(super) async fn read(
         client: &Client,
         requirement: LoginRequirement,
         scope: &Scope,

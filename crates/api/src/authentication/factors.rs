@@ -5,10 +5,7 @@ use uuid::Uuid;
 use crate::{
     AccountName, Client, Error, Read,
     client::request_id,
-    proto::{
-        ListFactorsRequest, ListFactorsResponse, PolicyChange, RemovePolicyRequest,
-        ResetFactorsRequest, ResetFactorsResponse, SetPolicyRequest,
-    },
+    proto::{ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse},
     transport::retries::CallTargetServers,
 };
 
@@ -46,19 +43,6 @@ impl Client {
         request: Option<Uuid>,
     ) -> Result<ResetFactorsResponse, Error> {
         self.send_factor_reset(account, request, true).await
-    }
-
-    /// Requires MFA or re-authentication. With `dry_run` in the request, it changes nothing and
-    /// lists the affected users. Only for admins.
-    pub async fn set_policy(&self, request: SetPolicyRequest) -> Result<PolicyChange, Error> {
-        // A dry run may read all users.
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        self.write_by_plan(plan, request).await
-    }
-
-    /// Removes a requirement of MFA or re-authentication. Only for admins.
-    pub async fn remove_policy(&self, request: RemovePolicyRequest) -> Result<PolicyChange, Error> {
-        self.write(request).await
     }
 
     async fn send_factor_reset(

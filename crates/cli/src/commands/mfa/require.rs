@@ -1,19 +1,18 @@
 //! `quorid mfa require` and `quorid mfa waive`: set and remove login requirements.
 
 use clap::{ArgGroup, Args};
-use quorid_api::{
-    Client, Error, Reason,
-    proto::{
-        Policy, PolicyChange, PolicyImpact, RemovePolicyRequest, SetPolicyRequest,
-        policy::{Requirement, Scope},
-    },
+use quorid_admin::authentication::{
+    policy::plan::{Plan, Scope, check_sso},
+    requirement::Impact,
 };
+use quorid_api::Client;
+use quorid_directory::LoginRequirement;
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
 use crate::shared::{
     context::Context,
-    errors::{CommandFailure, CommandResult},
+    errors::CommandResult,
     record::yes_or_no,
     terminal::{confirm, escape},
 };
@@ -54,156 +53,108 @@ pub(crate) struct RequireLoginArgs {
 }
 
 impl RequirementOptions {
-    fn policy(&self) -> Policy {
+    async fn plan(&self, client: &Client) -> CommandResult<Plan> {
         let requirement = if self.fresh_login {
-            Requirement::Reauthentication
+            LoginRequirement::FreshLogin
         } else {
-            Requirement::Mfa
+            LoginRequirement::SecondFactor
         };
-        let (scope, name) = match (&self.group, &self.app) {
-            (Some(group), _) => (Scope::Group, group.as_str()),
-            (None, Some(app)) => (Scope::App, app.as_str()),
-            (None, None) if self.everybody => (Scope::Everybody, ""),
-            (None, None) => (Scope::Roles, ""),
+        let scope = match (&self.group, &self.app) {
+            (Some(group), _) => Scope::Group(group.clone()),
+            (None, Some(app)) => Scope::App(app.clone()),
+            (None, None) if self.everybody => Scope::Everybody,
+            (None, None) => Scope::Roles,
         };
-        Policy {
-            requirement: requirement.into(),
-            scope: scope.into(),
-            name: name.to_owned(),
-        }
+        Ok(Plan::read(client, requirement, scope).await?)
     }
 }
 
 pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> CommandResult {
     let client = &context.client;
     let dry_run = args.requirement.dry_run;
-    let requested = args.requirement.policy();
-    let request = |dry_run| SetPolicyRequest {
-        requirement: requested.requirement,
-        scope: requested.scope,
-        name: requested.name.clone(),
-        dry_run,
-        request_id: String::new(),
-    };
-    let PolicyChange {
-        policy,
-        changed,
-        impact,
-    } = client.set_policy(request(true)).await.map_err(failure)?;
-    let policy = policy.unwrap_or_default();
-    let impact = impact.unwrap_or_default();
-    if !context.out.is_json() && !impact.users.is_empty() {
-        context.out.line(users_table(&impact))?;
+    check_sso(client).await?;
+    let plan = args.requirement.plan(client).await?;
+    let affected = plan.impact(client).await?;
+    if !context.out.is_json() && !affected.users.is_empty() {
+        context.out.line(users_table(&affected))?;
     }
-    let listed = impact.users.len() as u64;
-    if listed < impact.user_count {
-        let count = impact.user_count;
-        let note = format!("only the first {listed} of {count} affected users are listed");
-        context.out.note(&note);
-    }
-    context.out.warn_all(impact.warnings);
-    if changed && !dry_run {
-        if !args.yes && impact.user_count > 0 {
-            let question = format!("Require {}?", description(&policy));
+    context.out.warn_all(affected.warnings());
+    if !plan.is_set {
+        let needs_confirmation = !dry_run && !args.yes && !affected.users.is_empty();
+        if needs_confirmation {
+            let question = format!("Require {}?", description(&plan));
             let refusal =
                 "nothing was changed: the requirement affects users, so it needs confirmation";
             confirm(question, refusal).await?;
         }
-        client.set_policy(request(false)).await.map_err(failure)?;
+        plan.change(&context.client(dry_run), true).await?;
     }
-    let mut json = to_json(&policy, changed, dry_run, client);
-    json["required"] = true.into();
-    json["persons"] = impact
-        .users
-        .iter()
-        .map(|user| json!({"login_name": user.login_name, "has_second_factor": user.has_mfa}))
-        .collect();
-    json["tokens_needed"] = impact.tokens_needed.into();
-    let done = match (changed, dry_run) {
-        (false, _) => "already required:",
-        (true, true) => "would require",
-        (true, false) => "required",
+    let mut json = to_json(&plan, true, dry_run, client);
+    json["persons"] = json!(affected.users);
+    json["tokens_needed"] = affected.need_tokens().into();
+    let done = match (plan.is_set, dry_run) {
+        (true, _) => "already required:",
+        (false, true) => "would require",
+        (false, false) => "required",
     };
-    let text = format!("{done} {}", escape(&description(&policy)));
+    let text = format!("{done} {}", escape(&description(&plan)));
     context.out.result(&json, text)
 }
 
 pub(super) async fn waive(args: RequirementOptions, context: &Context) -> CommandResult {
-    let client = &context.client;
-    let requested = args.policy();
-    let request = RemovePolicyRequest {
-        requirement: requested.requirement,
-        scope: requested.scope,
-        name: requested.name,
-        dry_run: args.dry_run,
-        request_id: String::new(),
-    };
-    let removed = client.remove_policy(request).await.map_err(failure)?;
-    let policy = removed.policy.unwrap_or_default();
-    let mut json = to_json(&policy, removed.changed, args.dry_run, client);
-    json["required"] = false.into();
-    let done = match (removed.changed, args.dry_run) {
+    let plan = args.plan(&context.client).await?;
+    if plan.is_set {
+        plan.change(&context.client(args.dry_run), false).await?;
+    }
+    let json = to_json(&plan, false, args.dry_run, &context.client);
+    let done = match (plan.is_set, args.dry_run) {
         (false, _) => "not required:",
         (true, true) => "would waive",
         (true, false) => "waived",
     };
-    let text = format!("{done} {}", escape(&description(&policy)));
+    let text = format!("{done} {}", escape(&description(&plan)));
     context.out.result(&json, text)
 }
 
-/// Reports missing single sign-on, and an account that is not an app, as usage errors.
-fn failure(error: Error) -> CommandFailure {
-    let Error::Rejected(rejected) = &error else {
-        return error.into();
-    };
-    let hint = if rejected.reason == Reason::InvalidSetting {
-        "quorid sso init https://id.example.org"
-    } else if rejected.reason == Reason::InvalidValue {
-        "quorid app list"
-    } else {
-        return error.into();
-    };
-    CommandFailure::usage(rejected.message.clone()).hint(hint)
-}
-
-fn users_table(impact: &PolicyImpact) -> String {
+fn users_table(affected: &Impact) -> String {
     let mut table = TextTable::new(&["affected user", "has MFA"]);
-    for user in &impact.users {
-        table.row([&*user.login_name, yes_or_no(user.has_mfa)]);
+    for user in &affected.users {
+        table.row([&*user.login_name, yes_or_no(user.has_second_factor)]);
     }
     table.to_string()
 }
 
 /// Describes a policy, as in `MFA for the group staff`.
-fn description(policy: &Policy) -> String {
-    let what = match policy.requirement() {
-        Requirement::Mfa | Requirement::Unspecified => "MFA",
-        Requirement::Reauthentication => "re-authentication",
+fn description(plan: &Plan) -> String {
+    let what = match plan.requirement {
+        LoginRequirement::SecondFactor => "MFA",
+        LoginRequirement::FreshLogin => "re-authentication",
     };
-    let name = &policy.name;
-    match policy.scope() {
-        Scope::Group => format!("{what} for the group {name}"),
-        Scope::App => format!("{what} for the app {name}"),
+    match &plan.scope {
+        Scope::Group(name) => format!("{what} for the group {name}"),
+        Scope::App(name) => format!("{what} for the app {name}"),
         Scope::Roles => format!("{what} for all users with a role"),
-        Scope::Everybody | Scope::Unspecified => format!("{what} for all users"),
+        Scope::Everybody => format!("{what} for all users"),
     }
 }
 
-/// The JSON output that setting and removing a policy have in common.
-fn to_json(policy: &Policy, changed: bool, dry_run: bool, client: &Client) -> Value {
+/// JSON output after the policy was set or removed.
+fn to_json(plan: &Plan, is_required: bool, dry_run: bool, client: &Client) -> Value {
+    let (kind, name) = match &plan.scope {
+        Scope::Group(name) => ("group", name.as_str()),
+        Scope::App(name) => ("app", name.as_str()),
+        Scope::Roles => ("roles", ""),
+        Scope::Everybody => ("everybody", ""),
+    };
     json!({
-        "requirement": match policy.requirement() {
-            Requirement::Mfa | Requirement::Unspecified => "second_factor",
-            Requirement::Reauthentication => "fresh_login",
+        "requirement": match plan.requirement {
+            LoginRequirement::SecondFactor => "second_factor",
+            LoginRequirement::FreshLogin => "fresh_login",
         },
-        "of": match policy.scope() {
-            Scope::Group => "group",
-            Scope::App => "app",
-            Scope::Roles => "roles",
-            Scope::Everybody | Scope::Unspecified => "everybody",
-        },
-        "name": policy.name,
-        "changed": changed,
+        "of": kind,
+        "name": name,
+        "required": is_required,
+        "changed": is_required != plan.is_set,
         "dry_run": dry_run,
         "revision": client.session_revision(),
     })
