@@ -83,6 +83,9 @@ impl<'s> AccountField<'s> {
         Self::ManagerNumber,
     ];
 
+    /// Account fields whose values nobody may read.
+    const SECRETS: [Self; 3] = [Self::Password, Self::PasswordHash, Self::TotpSeed];
+
     /// All account fields that an import accepts.
     pub fn all(schema: &'s Schema) -> impl Iterator<Item = Self> {
         attributes(schema).map(Self::Attribute).chain(Self::OTHERS)
@@ -631,6 +634,15 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             "valid_from",
         ]
         .contains(&field.name())
+    }
+
+    fn is_secret(&self, column: &str) -> bool {
+        let fields = self.fields(column).unwrap_or_default();
+        let loose = loose_name(column);
+        // An ignored column provides no field, so only its name shows what it has.
+        AccountField::SECRETS
+            .iter()
+            .any(|secret| fields.contains(secret) || loose_name(secret.name()) == loose)
     }
 
     fn stored_field(&self, field: AccountField<'s>) -> AccountField<'s> {

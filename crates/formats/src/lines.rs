@@ -79,6 +79,12 @@ pub trait ImportLineParser: Clone {
         false
     }
 
+    /// Whether a column has secrets, even if it is ignored. Lines of a CSV file with such a column
+    /// must have all fields, because a missing one moves the secret to a readable attribute.
+    fn is_secret(&self, _column: &str) -> bool {
+        false
+    }
+
     /// The field that stores the values of `field`, if that is another one.
     fn stored_field(&self, field: Self::Field) -> Self::Field {
         field
@@ -238,6 +244,8 @@ enum FormatReader<R, C: ImportLineParser> {
         header: CsvHeader<C::Field>,
         /// Cells of the header, which are repeated in a file that was concatenated from several.
         raw_header: Vec<Vec<u8>>,
+        /// Whether a column has passwords, password hashes or TOTP seeds.
+        has_secrets: bool,
         parser: C,
     },
     Jsonl {
@@ -335,6 +343,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
                 reader: Box::new(reader),
                 header,
                 raw_header,
+                has_secrets: texts.iter().any(|column| parser.is_secret(column)),
                 parser: parser.clone(),
             })
         })
@@ -427,6 +436,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
                 reader,
                 header,
                 raw_header,
+                has_secrets,
                 parser,
             } => {
                 let Some(record) = next_row::<R, C>(reader, raw_header, &mut self.warnings)? else {
@@ -440,7 +450,14 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
                 Ok(Some(ParsedImportLine {
                     number: record.line,
                     bytes: reader.input().position(),
-                    content: csv_line(record, reader.input(), raw_header, header, parser),
+                    content: csv_line(
+                        record,
+                        reader.input(),
+                        raw_header,
+                        header,
+                        *has_secrets,
+                        parser,
+                    ),
                 }))
             }
             FormatReader::Jsonl { input, parser } => next_json(input, parser),
@@ -646,11 +663,22 @@ fn csv_line<C: ImportLineParser>(
     input: &TextDecodingReader<impl BufRead>,
     raw_header: &[Vec<u8>],
     header: &CsvHeader<C::Field>,
+    has_secrets: bool,
     parser: &C,
 ) -> Result<C::Line, InvalidImportLine> {
     let mut fields = record
         .fields
         .map_err(|error| InvalidImportLine::new("", error))?;
+    if has_secrets && fields.len() < header.count {
+        let why = format!(
+            "{} fields instead of {}; add separators for the empty fields, because one of the \
+             columns has passwords or other secrets",
+            fields.len(),
+            header.count
+        );
+        // The error has no username, because a secret may have moved to its column.
+        return Err(InvalidImportLine::new("", why));
+    }
     let name = header.name.and_then(|index| fields.get(index));
     let name = name.map(|field| String::from_utf8_lossy(field).into_owned());
     let bad =

@@ -185,6 +185,40 @@ fn empty_password_is_none() {
 }
 
 #[test]
+fn short_row_is_rejected_without_its_values_if_a_column_has_secrets() {
+    for (header, map, ignore) in [
+        ("login_name,real_name,password", None, None),
+        ("login_name,real_name,password_hash", None, None),
+        ("login_name,real_name,totp_seed", None, None),
+        ("real_name,login_name,password", None, None),
+        ("login_name,real_name,PIN", Some("PIN=password"), None),
+        ("login_name,real_name,Password", None, Some("Password")),
+    ] {
+        let maps = map.iter().map(|text| mapping(text).unwrap()).collect();
+        let ignored = ignore.into_iter().map(str::to_owned).collect();
+        let rules = ImportColumnRules::new(Schema::builtin(), maps, ignored, false).unwrap();
+        let text = format!("{header}\nana,hunter2\nben,ben,\n");
+        let input = TextDecodingReader::open(text.as_bytes()).unwrap();
+        let lines = AccountImportFileReader::open_csv(input, &rules).unwrap();
+        let lines: Vec<_> = lines.map(|line| line.unwrap().content).collect();
+        let bad = lines[0].as_ref().unwrap_err();
+        assert!(bad.message.starts_with("2 fields instead of 3"), "{header}");
+        assert!(!format!("{bad:?}").contains("hunter2"), "{header}");
+        assert_eq!(lines[1], Ok(account("ben", "ben", None)), "{header}");
+    }
+}
+
+#[test]
+fn short_row_is_read_if_no_column_has_secrets() {
+    let lines = read(
+        AccountFileFormat::Csv,
+        b"login_name,real_name,title\nana,Ana\n",
+    );
+    let line = lines[0].as_ref().unwrap();
+    assert_eq!(line.content, Ok(account("ana", "Ana", None)));
+}
+
+#[test]
 fn invalid_csv_header_is_refused() {
     for (text, part) in [
         ("", "the file ends"),

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::{directory::CliTestCluster, import::counts};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn spaces_titles_and_short_rows_make_no_difference() {
+async fn spaces_titles_and_empty_fields_make_no_difference() {
     let directory = CliTestCluster::start().await;
     let entry =
         "objectClass: inetOrgPerson \nuid: ana\ncn: Lima, Ana\nuserPassword: quiet harbour 41";
@@ -21,7 +21,7 @@ async fn spaces_titles_and_short_rows_make_no_difference() {
         ),
         (
             "c.csv",
-            "Staff 2026\n;;\nlogin_name;real_name;password;title\nana;Lima, Ana;quiet harbour 41\n",
+            "Staff 2026\n;;\nlogin_name;real_name;password;title\nana;Lima, Ana;quiet harbour 41;\n",
         ),
         (
             "d.csv",
