@@ -70,6 +70,24 @@ pub fn seeds() -> Vec<Vec<u8>> {
 }
 
 #[test]
+fn disabled_can_be_omitted_but_not_null() {
+    for path in ["/users/ana", "/service-accounts/robot"] {
+        for (body, is_accepted) in [
+            ("{}", true),
+            (r#"{"disabled":false}"#, true),
+            (r#"{"disabled":null}"#, false),
+        ] {
+            let request = format!("PATCH {path}\n{body}");
+            assert_eq!(
+                encode(request.as_bytes()).is_some(),
+                is_accepted,
+                "{request}"
+            );
+        }
+    }
+}
+
+#[test]
 fn the_corpus_passes() {
     assert!(encode(b"PATCH /users/ana\n{\"full_name\":\"Ana\"}").is_some());
     quorid_corpus::replay("json_requests", check, seeds);

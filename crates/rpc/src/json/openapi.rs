@@ -197,7 +197,7 @@ impl Schemas {
             let has_default = matches!(field.shape, Shape::Bool | Shape::Integer(_));
             field.count == Count::Optional || (field.count == Count::One && !has_default)
         } else {
-            !field.rule.required
+            !field.rule.required && !field.rule.not_null
         };
         if is_nullable {
             schema = json!({"anyOf": [schema, {"type": "null"}]});

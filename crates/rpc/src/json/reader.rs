@@ -78,6 +78,9 @@ impl Reader {
                 if field.rule.required && (is_given || !self.is_patch) {
                     return Err(Problem::invalid(&field.key, "is required"));
                 }
+                if field.rule.not_null && is_given {
+                    return Err(Problem::invalid(&field.key, "cannot be null"));
+                }
                 continue;
             };
             if field.oneof.is_some() {
