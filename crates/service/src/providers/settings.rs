@@ -4,7 +4,7 @@ use quorid_directory::{
     APP_NAME, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME, ObjectId,
     ObjectKind, ObjectSelector, PROVIDER_ADMITS, PROVIDER_CLIENT_ID, PROVIDER_CREATES,
     PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_PRESET,
-    PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema,
+    PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema, TokenId, TokenSelector,
     providers::{Link, Permission, Step},
 };
 use strum::IntoStaticStr;
@@ -95,7 +95,8 @@ impl Providers<'_> {
     }
 
     /// Adds a provider, or replaces all settings of the one with this name. A new issuer must be
-    /// reachable before anything is stored. An empty `secret` keeps the stored one.
+    /// reachable before anything is stored. An empty `secret` keeps the stored one, unless the
+    /// issuer changes.
     ///
     /// `permissions` also decides what happens to the quirks (workarounds for a provider's
     /// deviations from the standard):
@@ -154,9 +155,15 @@ impl Providers<'_> {
         let saved = match stored {
             Some(stored) => {
                 let target = ObjectSelector::AccountId(stored.account.id);
-                service
-                    .objects()
-                    .modify(caller, ChangeRequest::new(target, edits))
+                let change = ChangeRequest::new(target, edits);
+                if let Some(old_secret) = &stored.secret
+                    && stored.settings.issuer != settings.issuer
+                    && !caller.dry_run
+                {
+                    self.revoke_secret_before(caller, &change, old_secret.id)
+                        .await?;
+                }
+                service.objects().modify(caller, change)
             }
             None => service
                 .objects()
@@ -186,6 +193,28 @@ impl Providers<'_> {
         let view = service.node.read()?;
         let provider = Provider::find(&view, &settings.name)?.ok_or(Error::Unknown)?;
         Ok(AtRevision::read_from(&view, self.status(provider)?)?)
+    }
+
+    /// Revokes a provider's secret before `change` gives it another issuer, so that no login sends
+    /// the secret there, even if the server stops before it has stored the new one.
+    async fn revoke_secret_before(
+        self,
+        caller: &Caller,
+        change: &ChangeRequest,
+        secret: TokenId,
+    ) -> Result<(), Error> {
+        // A change that would be rejected must not cost the provider its secret.
+        let trial = Caller {
+            dry_run: true,
+            ..caller.clone()
+        };
+        self.service
+            .objects()
+            .modify(&trial, change.clone())
+            .await?;
+        let secret = TokenSelector::Id(secret);
+        self.service.tokens().revoke(caller, secret, None).await?;
+        Ok(())
     }
 
     /// Checks a provider's settings, and fetches its discovery document and its keys from this

@@ -80,6 +80,25 @@ async fn settings_that_cannot_work_are_refused_and_store_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_issuer_never_gets_the_old_secret() {
+    let site = Site::start().await;
+    assert_ne!(site.change(|_| {}).await.secret_fingerprint, "");
+    let other = Mock::start().await;
+    // Without a client id, no new secret follows the change of issuer, as after an interruption.
+    let mut settings = ProviderSettings {
+        name: "acme".to_owned(),
+        issuer: other.issuer.clone(),
+        ..ProviderSettings::default()
+    };
+    let moved = site.save(settings.clone(), "").await.expect("saved");
+    assert_eq!(moved.secret_fingerprint, "");
+
+    settings.client_id = mock::CLIENT_ID.to_owned();
+    let refused = site.save(settings, "").await.expect_err("no secret");
+    assert!(refused.message().contains("secret is missing"), "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_user_manager_cannot_touch_a_provider() {
     let site = Site::start().await;
     site.create_group("managers", Some("user_manager"), "ana")
