@@ -292,6 +292,10 @@ impl Factors<'_> {
         let is_fresh = self.service.clock.now() < user.logged_in.after(fresh_ms)
             && !user.login.is_remembered()
             && !user.login.is_silent();
+        // This comes before the lookup, because no object is stored for the admin API.
+        if app.needs_fresh_login && !is_fresh {
+            return Ok(Some(LoginRequirement::FreshLogin));
+        }
         let Some(app) = view.object(&app.id)? else {
             return Ok(None);
         };

@@ -132,6 +132,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         hidden.push((AGAIN, String::new()));
     }
     let authorization = &pending.request;
+    let needs_fresh_login = app.needs_fresh_login_for(authorization);
     let forms = LoginForms {
         web: &request.web,
         language,
@@ -143,10 +144,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             &app.registration.name,
             request.web.app_icon(&app.id),
         )),
-        ignores_devices: app.needs_fresh_login
+        ignores_devices: needs_fresh_login
             || authorization.wants_fresh_second_factor()
             || app.needs_passkey(authorization),
-        is_fresh: app.needs_fresh_login || authorization.wants_recent_login() || again,
+        is_fresh: needs_fresh_login || authorization.wants_recent_login() || again,
     };
     let hint = authorization.login_hint.as_deref().unwrap_or_default();
     Ok(page_or_login(request, forms, &parameters, hint).await)

@@ -10,7 +10,7 @@
 
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
-    ObjectId, ObjectSelector, Time, Username,
+    ObjectId, ObjectSelector, Time, TokenScope, Username,
     access::{self, Refusal, Target},
     admin_api::{self, find_api},
     called_apis,
@@ -78,8 +78,10 @@ pub struct LoginApi {
 
 impl LoginApi {
     pub(super) fn new(chosen: &ChosenApi, granted: ScopedApi) -> Self {
+        let mut api = to_sso_app(granted.api);
+        api.needs_fresh_login |= allows_admin_writes(chosen);
         Self {
-            api: to_sso_app(granted.api),
+            api,
             // An empty list means that the request named no scopes. Otherwise keep all that it
             // named, even those not granted now: apps repeat their first request at each refresh.
             scopes: if chosen.scopes.is_empty() {
@@ -99,6 +101,16 @@ impl LoginApi {
             is_optional: self.is_optional,
         }
     }
+}
+
+/// Whether a login asks for the write scope of the admin API. That needs re-authentication: the
+/// token can create lasting credentials, which a stolen session must not be able to do.
+pub(super) fn allows_admin_writes(chosen: &ChosenApi) -> bool {
+    if chosen.id.parse() != Ok(admin_api::ID) {
+        return false;
+    }
+    // A request without scopes gets all of them.
+    chosen.scopes.is_empty() || admin_api::token_scope(&chosen.scopes) == TokenScope::Write
 }
 
 /// Converts the API of a request or a code to the form in which it is stored.

@@ -211,6 +211,41 @@ async fn a_fresh_login_lasts_five_minutes_and_ignores_remembered_devices() {
 }
 
 #[tokio::test]
+async fn a_login_for_the_write_scope_of_the_admin_api_needs_reauthentication() {
+    // A request that names the API and no scope gets both scopes.
+    for write in [
+        ("scope", "openid admin:write"),
+        ("resource", "quorid:admin"),
+    ] {
+        let (testbed, app, _) = ana_with_totp(SsoTestbed::start().await).await;
+        testbed.set("gitea", "calls_api", "quorid:admin").await;
+        let mut browser = testbed.browser();
+        let page = second_page(&mut browser, LOGIN).await;
+        let code = app.next_code(&testbed);
+        let fields = [("code", code.as_str()), ("remember", "yes")];
+        assert_logged_in(browser.press(&page, "Continue", &fields).await);
+        let tokens = testbed.tokens(&testbed.gitea, &mut browser, &[write]).await;
+
+        testbed.pass_s(5 * 60);
+        let refresh = testbed
+            .gitea
+            .refresh(testbed.http(), &tokens["refresh_token"]);
+        let (status, refreshed) = refresh.await;
+        assert_eq!(status, 200, "{refreshed}");
+        let read = testbed
+            .gitea
+            .authorization(&[("scope", "openid admin:read")]);
+        browser.open(&read).await.code();
+
+        let page = second_page(&mut browser, &testbed.gitea.authorization(&[write])).await;
+        assert!(!page.contains("Remember this device"), "{page}");
+        enter_code(&mut browser, &page, &app.next_code(&testbed))
+            .await
+            .code();
+    }
+}
+
+#[tokio::test]
 async fn a_step_up_needs_the_factor_itself_and_keeps_the_logins_to_other_apps() {
     let (testbed, app, _) = ana_with_totp(SsoTestbed::start().await).await;
     testbed.set("gitea", "needs_second_factor", "true").await;
