@@ -52,8 +52,9 @@ impl AccessMode {
 /// Reason why the server denies a client access to the directory.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
-    /// The directory is closed, and a client without a login tried to read the directory.
-    #[error("this directory is closed: reading it requires a login or an admin certificate")]
+    /// A client without a login made a request that needs one, such as a read in a closed directory
+    /// or any call of the JSON API.
+    #[error("this request requires a login or an admin certificate")]
     LoginNeeded,
     /// The `authorization` header of the request cannot be parsed.
     #[error(

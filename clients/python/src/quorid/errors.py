@@ -132,7 +132,7 @@ class Unauthenticated(Rejected):
 
 
 class LoginNeeded(Unauthenticated):
-    """Reading the directory requires a login."""
+    """The request requires a login."""
 
     hint = "Client(..., user=, password=), or token=, or an admin's cert= and key="
 

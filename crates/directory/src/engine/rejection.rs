@@ -246,8 +246,8 @@ pub enum Rejection {
         "{}",
         match needed {
             Some(scope) => format!("this requires a token with the scope `{scope}`; this token's scope is insufficient"),
-            None => "this cannot be done with a token; log in with the account's password instead; \
-                if the account has MFA, use the web console or an admin certificate".to_owned(),
+            None => "this token does not allow this operation; use the web console, an admin certificate, \
+                or the password of an account that has no MFA".to_owned(),
         }
     )]
     OutOfScope {
