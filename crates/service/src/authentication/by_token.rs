@@ -159,16 +159,14 @@ impl Authenticator<'_> {
         let Some(token) = view.token(&presented.id)? else {
             return Ok(None);
         };
-        let stored = token.digest.as_bytes().as_slice();
-        let has_secret = bool::from(stored.ct_eq(presented.digest.as_bytes().as_slice()));
-        let is_valid = has_secret
+        let is_valid = has_secret(presented, &token)
             && token.purpose == purpose
             && !token.has_ended(view, self.service.clock.now())?;
         Ok(is_valid.then_some(token))
     }
 
-    /// Counts an invalid access token like a wrong password from the same address. Returns the
-    /// error for the client.
+    /// Counts an invalid access token like a wrong password from the same address, unless it is
+    /// genuine and has expired. Returns the error for the client.
     pub(crate) async fn reject_token(
         self,
         caller: &Caller,
@@ -177,12 +175,32 @@ impl Authenticator<'_> {
         if let Err(error) = self.service.logins().token_refused(caller, presented) {
             return error;
         }
-        if let Err(error) = self.count_wrong_token(caller, presented).await {
+        let is_expired = match self.is_expired_api_token(presented) {
+            Ok(is_expired) => is_expired,
+            Err(error) => return error,
+        };
+        if !is_expired && let Err(error) = self.count_wrong_token(caller, presented).await {
             return error;
         }
         let audit = self.service.audit();
         audit.record_wrong_token(caller, presented.id);
         AccessDenied::WrongToken.into()
+    }
+
+    /// Whether this is a genuine API token or admin access token that has expired, and so no guess.
+    /// A revoked token is no longer stored, so it cannot be told from a forged one.
+    fn is_expired_api_token(self, presented: &PresentedToken) -> Result<bool, ServiceError> {
+        let view = self.service.node.read()?;
+        let Some(token) = view.token(&presented.id)? else {
+            return Ok(false);
+        };
+        let is_for_api = matches!(
+            token.purpose,
+            TokenPurpose::Program | TokenPurpose::AdminAccess
+        );
+        Ok(is_for_api
+            && has_secret(presented, &token)
+            && token.is_expired(self.service.clock.now()))
     }
 
     /// Counts a wrong secret for a token's id and for the client's address, unless one of them must
@@ -208,6 +226,12 @@ impl Authenticator<'_> {
         let node = self.service.node.clone();
         tokio::spawn(async move { node.propose_anywhere(command).await });
     }
+}
+
+/// Whether a client has presented the secret of a stored token. Compares in constant time.
+fn has_secret(presented: &PresentedToken, token: &AccountToken) -> bool {
+    let stored = token.digest.as_bytes().as_slice();
+    bool::from(stored.ct_eq(presented.digest.as_bytes().as_slice()))
 }
 
 /// Returns the id of the account that a login names, without verifying the login.

@@ -10,6 +10,7 @@ use quorid_api::proto::{
 };
 use quorid_directory::{Credential, Fate, PresentedToken, Remedy, admin_api};
 use serde_json::{Value, json};
+use tonic::Code;
 
 use super::{
     browser::{SsoTestBrowser, TestBrowserRedirectEnd},
@@ -405,8 +406,50 @@ fn token_request(name: &str, scope: &str) -> CreateTokenRequest {
     }
 }
 
+#[tokio::test]
+async fn expired_admin_access_tokens_do_not_count_as_guesses() {
+    let site = testbed::SsoTestbed::start().await;
+    site.set("gitea", "calls_api", admin_api::NAME).await;
+    let mut browser = site.browser();
+    let login = site.gitea.authorization(&[("scope", "openid admin:read")]);
+    let code = browser.log_in(&login, "ana").await.code();
+    let (_, mut latest) = site.gitea.redeem(site.http(), &code).await;
+    // Delays for an address begin at its 21st failure.
+    let mut tokens = Vec::new();
+    for _ in 0..30 {
+        let token = latest["access_token"].clone();
+        assert_eq!(admin_api_code(&site, "ana", &token).await, Code::Ok);
+        tokens.push(token);
+        latest = site
+            .gitea
+            .refresh(site.http(), &latest["refresh_token"])
+            .await
+            .1;
+    }
+
+    site.pass_s(11 * 60);
+    for token in &tokens {
+        assert_eq!(
+            admin_api_code(&site, "ana", token).await,
+            Code::Unauthenticated
+        );
+    }
+
+    let mut last = Code::Ok;
+    for token in &tokens {
+        let forged = json!(format!("{}A", token.as_str().expect("a token")));
+        last = admin_api_code(&site, "ana", &forged).await;
+    }
+    assert_eq!(last, Code::ResourceExhausted, "forged tokens still count");
+}
+
 /// Whether the admin API accepts an access token.
 async fn calls_admin_api(site: &Site, name: &str, token: &Value) -> bool {
+    admin_api_code(site, name, token).await == Code::Ok
+}
+
+/// Reads an account with an access token, and returns the gRPC status code.
+async fn admin_api_code(site: &testbed::SsoTestbed, name: &str, token: &Value) -> Code {
     let mut request = tonic::Request::new(GetAccountRequest {
         name: resource(name),
         ..GetAccountRequest::default()
@@ -415,7 +458,8 @@ async fn calls_admin_api(site: &Site, name: &str, token: &Value) -> bool {
     let bearer = bearer.parse().expect("ASCII");
     request.metadata_mut().insert("authorization", bearer);
     let mut accounts = accounts(&site.servers[0].connect_without_certificate().await);
-    accounts.get_account(request).await.is_ok()
+    let response = accounts.get_account(request).await;
+    response.map_or_else(|status| status.code(), |_| Code::Ok)
 }
 
 async fn admin_token(site: &Site, name: &str, scope: &str) -> String {
