@@ -10,7 +10,7 @@ use super::{
     JSON, PATH, problem,
     request::{DRY_RUN, IDEMPOTENCY_KEY},
     routes::{Content, ROUTES, Reply, Route},
-    shape::{Count, Field, Object, Shape},
+    shape::{Count, Field, Object, Shape, openapi_name},
 };
 
 /// The document, as JSON.
@@ -242,6 +242,7 @@ fn visible_fields(object: &Object, usage: Use) -> Vec<&Field> {
 /// Returns the name of the route's method. If it has several routes, their paths are appended.
 fn operation_id(route: &Route) -> String {
     let (_, method) = route.grpc_path.rsplit_once('/').expect("a gRPC path");
+    let method = openapi_name(method);
     let siblings = ROUTES
         .iter()
         .filter(|other| other.grpc_path == route.grpc_path);
@@ -254,4 +255,79 @@ fn operation_id(route: &Route) -> String {
 
 fn file_content() -> Value {
     json!({"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}})
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn schema_names() -> Vec<String> {
+        let document: Value = serde_json::from_str(DOCUMENT.as_str()).unwrap();
+        let schemas = document["components"]["schemas"].as_object().unwrap();
+        schemas.keys().cloned().collect()
+    }
+
+    fn operation_ids() -> Vec<String> {
+        let document: Value = serde_json::from_str(DOCUMENT.as_str()).unwrap();
+        let mut ids = Vec::new();
+        for operations in document["paths"].as_object().unwrap().values() {
+            for operation in operations.as_object().unwrap().values() {
+                ids.push(operation["operationId"].as_str().unwrap().to_owned());
+            }
+        }
+        ids
+    }
+
+    #[test]
+    fn schema_names_and_operation_ids_use_the_terms_of_the_manual() {
+        let old_words = [
+            "confirmation",
+            "deliveries",
+            "delivery",
+            "dormant",
+            "factor",
+            "factors",
+            "lacking",
+            "mail",
+            "operator",
+            "person",
+            "place",
+            "receipt",
+            "receiver",
+            "receivers",
+            "tick",
+        ];
+        let names = [schema_names(), operation_ids()].concat();
+        for expected in [
+            "ProvisioningTarget",
+            "MarkDoneRequest",
+            "list_provisioning_targets",
+            "mark_done",
+        ] {
+            assert!(names.iter().any(|name| name == expected), "{expected}");
+        }
+        for name in names {
+            for word in name.to_snake_case().split('_') {
+                assert!(!old_words.contains(&word), "{name}: extend STANDARD_WORDS");
+            }
+        }
+    }
+
+    #[test]
+    fn every_route_has_its_own_operation_id() {
+        let mut seen = BTreeSet::new();
+        for id in operation_ids() {
+            assert!(seen.insert(id.clone()), "{id}");
+        }
+        assert_eq!(seen.len(), ROUTES.len());
+    }
+
+    #[test]
+    fn no_two_schemas_compete_for_a_name() {
+        for name in schema_names() {
+            assert!(!name.ends_with("Variant"), "{name}");
+        }
+    }
 }

@@ -17,12 +17,38 @@ const STANDARD_NAMES: [(&str, &str); 5] = [
     ("page_token", "cursor"),
 ];
 
+/// Parts of message and method names that the OpenAPI document replaces with the manual's terms.
+/// They are replaced in this order, so an entry also applies to the results of earlier ones.
+const STANDARD_WORDS: [(&str, &str); 20] = [
+    ("AnswerRequest", "DecideMembership"),
+    ("BackupPlace", "BackupLocation"),
+    ("Confirmation", "DeprovisioningStatus"),
+    ("Deliveries", "Provisioning"),
+    ("DirectoryGroup", "Group"),
+    ("DormantAccount", "InactiveUser"),
+    ("EndChange", "ExpiryChange"),
+    ("FailedDelivery", "ProvisioningFailure"),
+    ("Lacking", "Missing"),
+    ("Mail", "Email"),
+    ("PasswordLink", "PasswordResetLink"),
+    ("PlannedDelivery", "PlannedChange"),
+    ("Provider", "IdentityProvider"),
+    ("Receipt", "Checklist"),
+    ("ResetFactors", "ResetMfa"),
+    ("Factors", "MfaMethods"),
+    ("SecondFactor", "MfaMethod"),
+    ("Target", "ProvisioningTarget"),
+    ("Receiver", "ProvisioningTarget"),
+    ("TickOff", "MarkDone"),
+];
+
 /// Fields that the transport fills, or leaves at their defaults.
 const PLUMBING: [&str; 3] = ["request_id", "update_mask", "read"];
 
 /// A message as a JSON object.
 #[derive(Clone)]
 pub(super) struct Object {
+    /// Name in the OpenAPI document, which may differ from that of the message.
     pub(super) name: String,
     pub(super) description: String,
     pub(super) fields: Vec<Field>,
@@ -79,7 +105,7 @@ pub(super) struct Integer {
 impl Object {
     pub(super) fn new(message: &MessageDescriptor) -> Self {
         Self {
-            name: message.name().to_owned(),
+            name: openapi_name(message.name()),
             description: comment(&message.parent_file(), message.path()),
             fields: message.fields().map(|field| Field::new(&field)).collect(),
         }
@@ -227,6 +253,15 @@ pub(super) fn standard_name(name: &str) -> String {
     let replace = |(old, new): (&str, &str)| Some(name.strip_suffix(old)?.to_owned() + new);
     let replaced = STANDARD_NAMES.into_iter().find_map(replace);
     replaced.unwrap_or_else(|| name.to_owned())
+}
+
+/// Returns the name that the OpenAPI document uses for a message or a method, in upper camel case.
+pub(super) fn openapi_name(proto_name: &str) -> String {
+    let mut name = proto_name.to_owned();
+    for (old, new) in STANDARD_WORDS {
+        name = name.replace(old, new);
+    }
+    name
 }
 
 /// Reads one of the options of `json.proto`.
