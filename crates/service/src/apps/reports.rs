@@ -280,7 +280,7 @@ impl Reports<'_> {
         let cursor_revision = request.cursor.map(|cursor| cursor.point.revision);
         if let Some(revision) = cursor_revision.or(request.revision) {
             service
-                .wait_until_fresh(caller, ReadConsistency::AtLeast(revision))
+                .wait_for_revision(revision, request.consistency)
                 .await?;
         }
         self.run(caller, queue, move |view, setup, now| {

@@ -118,6 +118,23 @@ impl DirectoryService {
         }
     }
 
+    /// Waits for a revision that a request names, after [`Self::wait_until_fresh`] with the same
+    /// `consistency`. A revision that a linearizable read does not reach exists on no server.
+    pub(crate) async fn wait_for_revision(
+        &self,
+        revision: Revision,
+        consistency: ReadConsistency,
+    ) -> Result<(), ServiceError> {
+        match self.node.wait_applied(revision).await {
+            Err(ServerUnavailable::Behind { .. })
+                if consistency == ReadConsistency::Linearizable =>
+            {
+                Err(ServiceError::NoChange { revision })
+            }
+            result => Ok(result?),
+        }
+    }
+
     /// Waits until this server has applied all changes that the cluster acknowledged earlier. Then
     /// checks again whether the client's certificate is revoked, because this server may not have
     /// known of the revocation when it accepted the connection.

@@ -204,7 +204,7 @@ impl History<'_> {
         consistency: ReadConsistency,
     ) -> Result<AtRevision<DirectoryChangesPage>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        self.service.node.wait_applied(since).await?;
+        self.service.wait_for_revision(since, consistency).await?;
         let principal = self.authorize_changes(caller, None).await?;
         let view = self.service.node.read()?;
         let since = match since {
