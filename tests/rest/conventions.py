@@ -411,6 +411,35 @@ def bad_bodies(site: Site) -> None:
     check("the history after bad requests", changes(api), history)
 
 
+def extremes(site: Site) -> None:
+    """The earliest and latest times and the longest durations cause no server error"""
+    times = ["0001-01-01T00:00:00Z", "1969-12-31T23:59:59.5Z", "9999-12-31T23:59:59Z", "+292277026596-01-01T00:00:00Z"]
+    durations = ["0s", "1ns", "9223372036854775s", "9223372036854775807s", "18446744073709551615s"]
+    rows: list[tuple[str, str, Json, str, list[str]]] = [
+        ("POST", "/groups/staff/members", {"members": ["ana"]}, "expire_time", times),
+        ("POST", "/groups/staff/members", {"members": ["ana"]}, "duration", durations),
+        ("POST", "/service-accounts/backup/tokens", {}, "lifetime", durations),
+        ("POST", "/apps/wiki/secrets", {}, "lifetime", durations),
+        ("POST", "/users/ana/password-reset-links", {}, "lifetime", durations),
+        ("PATCH", "/apps/wiki", {}, "refresh_token_lifetime", durations),
+        ("PATCH", "/sources/hr", {}, "every", durations),
+    ]
+    responses = {}
+    for method, path, body, field, values in rows:
+        for value in values:
+            responses[f"{path} {field}={value}"] = site.api.send(method, f"{path}?dry_run=true", body | {field: value})
+    for template, operations in site.api.get("/openapi.json")["paths"].items():
+        name = {"groups": "staff", "apps": "wiki", "service-accounts": "backup"}.get(template.split("/")[1], "ana")
+        for parameter in operations.get("get", {}).get("parameters", []):
+            schema = parameter["schema"]
+            values = times if schema.get("format") == "date-time" else durations if "examples" in schema else []
+            for value in values if parameter["name"] != "wait" else []:
+                path = re.sub(r"\{\w+\}", name, template) + "?" + urlencode({parameter["name"]: value})
+                responses[path] = site.api.send("GET", path)
+    for what, response in responses.items():
+        check(f"{what}: {response.body[:200]!r}", response.status < 500 and b"unknown field" not in response.body, True)
+
+
 def wrong_types(site: Site) -> None:
     """Every JSON body rejects an unknown key, and a wrong type in each of its fields"""
     api = Api(f"http://127.0.0.1:{PROXY_PORT}", site.cluster.authority, site.api.token, {"X-Forwarded-Proto": "https"})
@@ -529,6 +558,7 @@ TESTS: list[Callable[[Site], None]] = [
     etags,
     errors,
     bad_bodies,
+    extremes,
     wrong_types,
     apps_like_cli,
     contradictions,

@@ -38,6 +38,9 @@ def before_call(_context: object, case: Any, _kwargs: dict[str, Any]) -> None:
             if chance.random() < 0.5:
                 name = chance.choice(NAMES[key])
                 case.body[key] = [name] if isinstance(case.body[key], list) else name
+    # The paused targets never confirm an offboarding.
+    if case.query:
+        case.query.pop("wait", None)
     # The existing objects have to outlive the run.
     deletes_object = case.method.upper() == "DELETE" and len(segments) <= (3 if "targets" in path else 2)
     if case.method.upper() != "GET" and (deletes_object or path.startswith(ONLY_DRY_RUNS)):
