@@ -37,6 +37,11 @@ impl Call<'_> {
         let permissions = self.service.permissions();
         permissions.authorize_import(self.caller).await?;
         let action = action(&request)?;
+        if matches!(action, Action::Sync(_)) {
+            permissions
+                .authorize_admin(self.caller, "syncing a file")
+                .await?;
+        }
         let Ok(permit) = Arc::clone(&self.frontend.imports).try_acquire_owned() else {
             return Err(CallError::busy("this server is running too many imports"));
         };
