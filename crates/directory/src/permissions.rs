@@ -187,6 +187,8 @@ pub enum Action<'a> {
     Invite,
     /// Reading the invitations of all accounts.
     ReadInvitations,
+    /// Reading the settings and the status that only admins see. These include no secrets.
+    ReadConfiguration,
     /// Changing the cluster, or reading its internal state.
     Operate,
 }
@@ -435,7 +437,9 @@ fn check_roles<O: ObjectView>(
             let may_invite = caller.has(Role::HelpDesk) || caller.has(Role::UserManager);
             allow_if(may_invite, Role::HelpDesk)
         }
-        Action::Operate => allow_if(caller.has(Role::Operator), Role::Operator),
+        Action::ReadConfiguration | Action::Operate => {
+            allow_if(caller.has(Role::Operator), Role::Operator)
+        }
     }
 }
 

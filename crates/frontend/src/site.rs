@@ -60,7 +60,11 @@ impl Frontend {
         request: &ChangeSiteRequest,
     ) -> Result<(), SsoUpdateError> {
         let sso = self.service.sso();
-        // Reading the settings also authorizes the caller, before any server is contacted.
+        // This comes first, because the tests contact servers that the caller names.
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_admin(caller, "changing the email and backup settings")
+            .await?;
         let stored = sso.current_site(caller).await?.value;
         // The settings are part of the single sign-on configuration, which needs an issuer.
         if sso.site()?.is_none() {

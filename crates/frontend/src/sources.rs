@@ -179,6 +179,10 @@ impl Frontend {
         caller: &Caller,
         name: &str,
     ) -> Result<(String, Option<SyncSource>), SsoUpdateError> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_admin(caller, "changing a source")
+            .await?;
         let all = self.service.sources().current(caller).await?.value;
         let name = SourceSettings::check_name(name).map_err(|why| invalid("name", why))?;
         let source = all.into_iter().find(|source| source.settings.name == name);

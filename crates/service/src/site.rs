@@ -66,7 +66,9 @@ impl<'a> ClusterCertificates<'a> {
     pub async fn local(self, caller: &Caller) -> Result<AtRevision<Certificates>, ServiceError> {
         let what = "reading the cluster's certificates";
         let permissions = self.service.permissions();
-        permissions.authorize(caller, Action::Operate, what).await?;
+        permissions
+            .authorize(caller, Action::ReadConfiguration, what)
+            .await?;
         let view = self.service.node.read()?;
         AtRevision::read_from(&view, view.certificates()?)
     }
@@ -75,7 +77,8 @@ impl<'a> ClusterCertificates<'a> {
     pub async fn authorize_checks(self, caller: &Caller) -> Result<(), ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         let permissions = self.service.permissions();
-        let authorized = permissions.authorize(caller, Action::Operate, "checking the cluster");
+        let authorized =
+            permissions.authorize(caller, Action::ReadConfiguration, "checking the cluster");
         authorized.await.map(drop)
     }
 

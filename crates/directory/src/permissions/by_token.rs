@@ -175,9 +175,10 @@ fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), Execut
     // `None` means that no scope is enough, because the effect would outlive the token: it creates
     // another token, or changes the password of the token's own account, or deletes that account.
     let needed = match action {
-        Action::ReadHistory(_) | Action::ExplainAccess | Action::ReadInvitations => {
-            Some(TokenScope::Read)
-        }
+        Action::ReadHistory(_)
+        | Action::ExplainAccess
+        | Action::ReadInvitations
+        | Action::ReadConfiguration => Some(TokenScope::Read),
         // Creating a password reset link also needs the right to set the password, which is checked
         // separately.
         Action::CreateToken(_, TokenPurpose::PasswordLink) => Some(TokenScope::Write),

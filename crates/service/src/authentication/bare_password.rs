@@ -134,6 +134,7 @@ fn allows(schema: &Schema, user: ObjectId, action: Action<'_>) -> bool {
         | Action::ExplainAccess
         | Action::Invite
         | Action::ReadInvitations
+        | Action::ReadConfiguration
         | Action::Operate => false,
     }
 }

@@ -388,7 +388,7 @@ pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
         Action::ExplainAccess => ("read_access", AuditLine::default()),
         Action::Invite => ("invite_accounts", AuditLine::default()),
         Action::ReadInvitations => ("read_invitations", AuditLine::default()),
-        Action::Operate => ("operate", AuditLine::default()),
+        Action::ReadConfiguration | Action::Operate => ("operate", AuditLine::default()),
     };
     line.action = action;
     line.reason = what.to_owned();

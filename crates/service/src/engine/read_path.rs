@@ -71,12 +71,16 @@ impl DirectoryService {
 
     /// Checks that the client is an admin. Returns a read transaction that shows every acknowledged
     /// change. `what` describes the read in errors.
+    ///
+    /// A token with the read scope passes, so this does not authorize a change or a test.
     pub(crate) async fn read_as_admin(
         &self,
         caller: &Caller,
         what: &'static str,
     ) -> Result<ReadView, ServiceError> {
-        self.permissions().authorize_admin(caller, what).await?;
+        self.permissions()
+            .authorize_admin_read(caller, what)
+            .await?;
         self.read_barrier(caller).await?;
         Ok(self.node.read()?)
     }

@@ -45,6 +45,17 @@ impl Permissions<'_> {
         self.authorize(caller, Action::Operate, what).await
     }
 
+    /// Like [`authorize_admin`](Self::authorize_admin), but a token needs only the read scope.
+    pub(crate) async fn authorize_admin_read(
+        self,
+        caller: &Caller,
+        what: &'static str,
+    ) -> Result<Principal, ServiceError> {
+        self.service.refresh_permissions(caller).await?;
+        self.authorize(caller, Action::ReadConfiguration, what)
+            .await
+    }
+
     /// Checks that the client may create users, before the server parses its file. Each line is
     /// authorized again when it is imported.
     pub async fn authorize_import(self, caller: &Caller) -> Result<(), ServiceError> {

@@ -220,6 +220,8 @@ impl Providers<'_> {
     /// Checks a provider's settings, and fetches its discovery document and its keys from this
     /// server.
     pub async fn test(self, caller: &Caller, name: &str) -> Result<(), Error> {
+        let permissions = self.service.permissions();
+        permissions.authorize_admin(caller, MANAGING).await?;
         let listed = self.list(caller, Some(name)).await?.value;
         let settings = &listed.first().ok_or(Error::Unknown)?.settings;
         settings.check()?;

@@ -9,13 +9,13 @@ use std::str::FromStr;
 
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
-    provisioning::{CopyState, DesiredState, Protocol, Step},
+    provisioning::{CopyState, DesiredState, Protocol, Step, TargetId},
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_storage::Fault;
 
 use super::{Backlog, Deliveries, Error, TargetView, no_target};
-use crate::{AtRevision, Caller};
+use crate::{AtRevision, Caller, model::objects::or_rejected};
 
 /// Number of objects that are compared before other searches get a turn.
 const BATCH_SIZE: usize = 64;
@@ -56,7 +56,12 @@ impl Deliveries<'_> {
         after: &str,
         lists_namesakes: bool,
     ) -> Result<AtRevision<Preview>, Error> {
-        let (_, id) = self.find(caller, app, protocol).await?;
+        let id = {
+            let what = "reading the provisioning status";
+            let view = self.service.read_as_admin(caller, what).await?;
+            let app = or_rejected(&view, view.find(app)?)?.id;
+            TargetId { app, protocol }
+        };
         let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
         let preview = match protocol {
             Protocol::Scim => {

@@ -156,7 +156,7 @@ impl Deliveries<'_> {
         let what = "reading the provisioning status";
         self.service
             .permissions()
-            .authorize(caller, Action::Operate, what)
+            .authorize(caller, Action::ReadConfiguration, what)
             .await?;
         let view = self.service.node.read()?;
         let app = match app {

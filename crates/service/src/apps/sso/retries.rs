@@ -16,9 +16,11 @@ impl Sso<'_> {
         caller: &Caller,
         request: Option<RequestId>,
     ) -> Result<Option<AtRevision<ObjectChangeSummary>>, ServiceError> {
-        self.service
-            .read_as_admin(caller, "changing an app")
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_admin(caller, "changing an app")
             .await?;
+        self.service.read_barrier(caller).await?;
         let Some(request) = request else {
             return Ok(None);
         };
