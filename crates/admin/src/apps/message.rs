@@ -191,11 +191,12 @@ fn to_field(json: Json, field: &FieldDescriptor) -> Value {
         }
         (json, Some(descriptor)) => {
             let mut message = DynamicMessage::new(descriptor.clone());
-            let transcoded = match json {
-                Json::Array(values) if descriptor.name() == "ListValue" => {
-                    message.transcode_from(&free_json::to_list(values))
-                }
-                json => message.transcode_from(&free_json::to_value(json)),
+            let transcoded = if descriptor.name() == "ListValue"
+                && let Json::Array(values) = json
+            {
+                message.transcode_from(&free_json::to_list(values))
+            } else {
+                message.transcode_from(&free_json::to_value(json))
             };
             transcoded.expect("the types match");
             Value::Message(message)

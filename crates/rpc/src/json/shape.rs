@@ -148,13 +148,18 @@ impl Field {
         rule.hidden |= PLUMBING.contains(&field.name());
         // A request takes its etag from `If-Match`.
         rule.output |= field.name() == "etag";
-        let (count, kind) = match field.kind() {
-            Kind::Message(entry) if field.is_map() => {
-                (Count::Map, entry.map_entry_value_field().kind())
-            }
-            kind if field.is_list() => (Count::List, kind),
-            kind if field.supports_presence() => (Count::Optional, kind),
-            kind => (Count::One, kind),
+        let mut kind = field.kind();
+        let count = if field.is_map()
+            && let Some(entry) = kind.as_message()
+        {
+            kind = entry.map_entry_value_field().kind();
+            Count::Map
+        } else if field.is_list() {
+            Count::List
+        } else if field.supports_presence() {
+            Count::Optional
+        } else {
+            Count::One
         };
         Self {
             key: if rule.name.is_empty() {

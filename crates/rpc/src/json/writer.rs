@@ -30,16 +30,16 @@ impl<'a> Message<'a> {
         let mut fields = Vec::new();
         while !rest.is_empty() {
             let (field, wire_type) = decode_key(&mut rest).expect(VALID);
-            let mut value = Encoded::default();
-            value.number = if wire_type == WireType::SixtyFourBit {
+            let number = if wire_type == WireType::SixtyFourBit {
                 rest.get_u64_le()
             } else {
                 decode_varint(&mut rest).expect(VALID)
             };
+            let mut bytes: &[u8] = &[];
             if wire_type == WireType::LengthDelimited {
-                (value.bytes, rest) = rest.split_at(value.number as usize);
+                (bytes, rest) = rest.split_at(number as usize);
             }
-            fields.push((field, value));
+            fields.push((field, Encoded { number, bytes }));
         }
         Self(fields)
     }
