@@ -575,6 +575,27 @@ impl proto::cluster_server::Cluster for FakeServer {
         Ok(Response::new(Box::pin(views)))
     }
 
+    async fn list_servers(
+        &self,
+        _: Request<proto::ListServersRequest>,
+    ) -> FakeServerRpcResult<proto::ListServersResponse> {
+        Err(Status::unimplemented("not asked for"))
+    }
+
+    async fn get_setting_values(
+        &self,
+        _: Request<proto::GetSettingValuesRequest>,
+    ) -> FakeServerRpcResult<proto::SettingValues> {
+        Err(Status::unimplemented("not asked for"))
+    }
+
+    async fn update_settings(
+        &self,
+        _: Request<proto::UpdateSettingsRequest>,
+    ) -> FakeServerRpcResult<proto::SettingValues> {
+        Err(Status::unimplemented("not asked for"))
+    }
+
     async fn get_server(
         &self,
         request: Request<proto::GetServerRequest>,
@@ -669,7 +690,10 @@ impl proto::cluster_server::Cluster for FakeServer {
         request: Request<proto::RaiseLevelRequest>,
     ) -> FakeServerRpcResult<proto::RaiseLevelResponse> {
         let level = request.get_ref().level;
-        let response = proto::RaiseLevelResponse { level };
+        let response = proto::RaiseLevelResponse {
+            level,
+            ..Default::default()
+        };
         self.handle("raise_level", &request, "", None, response)
             .await
     }

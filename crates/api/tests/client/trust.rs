@@ -276,6 +276,27 @@ impl Cluster for FakeSingleServerCluster {
         Ok(Response::new(stream::iter(std::iter::once(Ok(alone())))))
     }
 
+    async fn list_servers(
+        &self,
+        _: Request<proto::ListServersRequest>,
+    ) -> TrustTestRpcResult<proto::ListServersResponse> {
+        Err(Status::unimplemented("not asked for"))
+    }
+
+    async fn get_setting_values(
+        &self,
+        _: Request<proto::GetSettingValuesRequest>,
+    ) -> TrustTestRpcResult<proto::SettingValues> {
+        Err(Status::unimplemented("not asked for"))
+    }
+
+    async fn update_settings(
+        &self,
+        _: Request<proto::UpdateSettingsRequest>,
+    ) -> TrustTestRpcResult<proto::SettingValues> {
+        Err(Status::unimplemented("not asked for"))
+    }
+
     async fn get_server(
         &self,
         _: Request<proto::GetServerRequest>,
