@@ -57,8 +57,8 @@ impl<'a> ClusterCertificates<'a> {
     /// Returns the current certificates to an admin.
     pub async fn current(self, caller: &Caller) -> Result<AtRevision<Certificates>, ServiceError> {
         let what = "reading the cluster's certificates";
-        let view = self.service.read_as_admin(caller, what).await?;
-        AtRevision::read_from(&view, view.certificates()?)
+        self.service.read_as_admin(caller, what).await?;
+        self.visible_to(caller).await
     }
 
     /// Returns the certificates to an admin from this server's own state, without a read barrier,
@@ -69,8 +69,21 @@ impl<'a> ClusterCertificates<'a> {
         permissions
             .authorize(caller, Action::ReadConfiguration, what)
             .await?;
+        self.visible_to(caller).await
+    }
+
+    /// Reads the certificates for an admin. A read-only token does not get the encrypted CA key:
+    /// together with a backup key, it could issue admin certificates.
+    async fn visible_to(self, caller: &Caller) -> Result<AtRevision<Certificates>, ServiceError> {
+        let is_read_only = self.service.permissions().is_read_only(caller).await?;
         let view = self.service.node.read()?;
-        AtRevision::read_from(&view, view.certificates()?)
+        let mut certificates = view.certificates()?;
+        if is_read_only {
+            for key in &mut certificates.ca_key {
+                key.ciphertext.clear();
+            }
+        }
+        AtRevision::read_from(&view, certificates)
     }
 
     /// Checks that the client is an admin. With an admin certificate, this works without a quorum.

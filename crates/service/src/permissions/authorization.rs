@@ -56,6 +56,21 @@ impl Permissions<'_> {
             .await
     }
 
+    /// Whether an admin's credential has only the read scope. Unlike a denial, this is not audited.
+    /// The caller must be authorized to read the configuration.
+    pub async fn is_read_only(self, caller: &Caller) -> Result<bool, ServiceError> {
+        if caller.admin.is_some() {
+            return Ok(false);
+        }
+        let principal = self.service.authenticator().authenticate(caller).await?;
+        let view = self.service.node.read()?;
+        match self.check_permission(caller, &view, &principal, Action::Operate) {
+            Ok(()) => Ok(false),
+            Err(error) if error.is_out_of_scope() => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Checks that the client may create users, before the server parses its file. Each line is
     /// authorized again when it is imported.
     pub async fn authorize_import(self, caller: &Caller) -> Result<(), ServiceError> {
