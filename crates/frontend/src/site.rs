@@ -31,13 +31,19 @@ impl Frontend {
     pub async fn site(&self, caller: &Caller) -> Result<AtRevision<SiteSettings>, ServiceError> {
         let sso = self.service.sso();
         let site = sso.current_site(caller).await?;
+        let is_read_only = self.service.permissions().is_read_only(caller).await?;
         let report = self.all_servers().await?.site();
         let fingerprint = |wrapped: Option<&Vec<u8>>| {
             let secret = wrapped.and_then(|wrapped| sso.site_secret(wrapped));
             secret.map_or_else(String::new, |secret| secret_fingerprint(secret.as_bytes()))
         };
+        let email = site.value.mail.as_ref();
+        let mut mail_secret_fingerprint = fingerprint(email.map(|email| &email.secret));
+        if is_read_only {
+            hide_fingerprint(&mut mail_secret_fingerprint);
+        }
         Ok(site.map(|site| SiteSettings {
-            mail_secret_fingerprint: fingerprint(site.mail.as_ref().map(|email| &email.secret)),
+            mail_secret_fingerprint,
             bucket_secret_fingerprint: fingerprint(
                 site.backups.bucket.as_ref().map(|bucket| &bucket.secret),
             ),
@@ -245,6 +251,14 @@ async fn with_test_timeout<E>(
     match timeout(TEST_TIMEOUT, test).await {
         Ok(tested) => tested.map_err(TestError::Failed),
         Err(_) => Err(TestError::Timeout),
+    }
+}
+
+/// Replaces the fingerprint of a password, against which a read-only token could test guesses
+/// offline. The result still shows whether a password is stored.
+pub(crate) fn hide_fingerprint(fingerprint: &mut String) {
+    if !fingerprint.is_empty() {
+        "hidden".clone_into(fingerprint);
     }
 }
 

@@ -12,7 +12,10 @@ use quorid_directory::{
 use quorid_service::{AtRevision, Caller, ServiceError, SsoUpdateError, secret_fingerprint};
 use zeroize::Zeroizing;
 
-use crate::{Frontend, site::invalid};
+use crate::{
+    Frontend,
+    site::{hide_fingerprint, invalid},
+};
 
 /// Maximum number of servers of one source. A login may wait for each of them.
 const URLS_MAX: usize = 4;
@@ -27,11 +30,16 @@ impl Frontend {
     /// Returns all sources to an admin.
     pub async fn sources(&self, caller: &Caller) -> Result<AtRevision<SourceList>, ServiceError> {
         let sources = self.service.sources().current(caller).await?;
+        let is_read_only = self.service.permissions().is_read_only(caller).await?;
+        let to_message = |source: SyncSource| {
+            let mut message = self.source_message(source);
+            if is_read_only {
+                hide_fingerprint(&mut message.bind_password_fingerprint);
+            }
+            message
+        };
         Ok(sources.map(|all| SourceList {
-            sources: all
-                .into_iter()
-                .map(|source| self.source_message(source))
-                .collect(),
+            sources: all.into_iter().map(to_message).collect(),
             ..SourceList::default()
         }))
     }
