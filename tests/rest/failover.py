@@ -61,6 +61,7 @@ def main() -> None:
             test_late_retries(api)
             test_secrets(api)
             test_two_callers(api, Api(cluster, "other-pipeline"))
+            test_forwarding(api)
         if "writes" in trials:
             test_writes(api, arguments.kills)
         if "imports" in trials:
@@ -91,13 +92,13 @@ class Response:
 
 
 class Api:
-    """A service account with the Admin role. Its requests go to all servers in turn."""
+    """A service account, by default with the Admin role. Its requests go to all servers in turn."""
 
-    def __init__(self, cluster: Cluster, account: str) -> None:
+    def __init__(self, cluster: Cluster, account: str, group: str = "automation", scope: str = "write") -> None:
         cluster.run("service", "create", account)
-        cluster.run("group", "add", "automation", account)
+        cluster.run("group", "add", group, account)
         self.cluster = cluster
-        self.token = cluster.run("token", "create", account, "--scope", "write").strip()
+        self.token = cluster.run("token", "create", account, "--scope", scope).strip()
         self.tls = ssl.create_default_context(cafile=cluster.authority)
         self.turns = itertools.cycle(cluster.ports)
         # Number of attempts that got no response, or a 503.
@@ -321,6 +322,37 @@ def test_two_callers(first: Api, second: Api) -> None:
     report("two callers can use the same keys")
     taken = second.send(new_user("hana"), "create")
     expect("a caller does not get the other's response", taken.error, REUSED)
+
+
+def test_forwarding(api: Api) -> None:
+    """Sends requests that only the leader can execute to a follower."""
+    cluster = api.cluster
+    cluster.run("group", "create", "managers", "--set", "role=user_manager")
+    denied = {
+        "a user manager": Api(cluster, "hr-tool", group="managers"),
+        "a read token": Api(cluster, "monitor", scope="read"),
+    }
+    leader = cluster.leader()
+    follower, successor = [server for server in cluster.ports if server != leader][:2]
+    rekey = post("/sso/rekey")
+    transfer = post(f"/servers/{successor}/transfer-leadership")
+
+    def status(caller: Api, request: Request) -> int | None:
+        response = caller.attempt(request, server=follower)
+        return response.status if response else None
+
+    keys = api.get("/sso")["keys"]
+    for name, caller in denied.items():
+        expect(f"a follower denies {name}", [status(caller, rekey), status(caller, transfer)], [403, 403])
+    dry_runs = [status(api, post(f"{request.path}?dry_run=true")) for request in (rekey, transfer)]
+    expect("it forwards an admin's dry runs", dry_runs, [200, 200])
+    expect("denials and dry runs change nothing", (api.get("/sso")["keys"], cluster.leader()), (keys, leader))
+    expect("it passes on the leader's error", status(api, post("/servers/missing/transfer-leadership")), 404)
+
+    expect("it forwards a renewal of the keys", status(api, rekey), 200)
+    expect("the keys are new", api.get("/sso")["keys"] != keys, True)
+    expect("it forwards a transfer of leadership", status(api, transfer), 200)
+    wait_for(lambda: cluster.leader() == successor, f"{successor} to lead")
 
 
 def test_writes(api: Api, kill_count: int) -> None:

@@ -2,5 +2,6 @@
 //! side, and the operations they share.
 
 pub(crate) mod answer_followers;
+pub(crate) mod forwarded_calls;
 pub(crate) mod leader_channel;
 pub(crate) mod leader_operations;

@@ -70,6 +70,7 @@ pub use self::{
     cluster::{ClusterMember, ObservedCluster, RaftRole},
     config::{ClusterNodeConfig, RaftTimingPreset, Timing},
     forwarding::{
+        forwarded_calls::{ForwardedCall, ForwardedCallHandler},
         leader_channel::{
             AttemptOutcome, ForwardedRequestCounts, PasswordAttempt, ThrottleDecision,
         },
@@ -84,7 +85,8 @@ pub use self::{
         peer_service::{PeerCertificateName, PeerService},
         peer_status::{PeerStatus, ServerStatusCallback},
         wire::proto::{
-            PeerLogin, PeerLoginHour, PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse,
+            ForwardResponse, PeerLogin, PeerLoginHour, PeerLoginRange, RecentLoginsRequest,
+            RecentLoginsResponse,
         },
     },
     reads::read_lease::Freshness,
@@ -268,6 +270,7 @@ struct NodeInner {
     // The upper layers set these callbacks, which answer requests of other servers.
     /// Counts the password attempts that followers report.
     guesses: OnceLock<PasswordAttemptCallback>,
+    calls: OnceLock<ForwardedCallHandler>,
     describe: OnceLock<ServerStatusCallback>,
     logins: OnceLock<LoginsCallback>,
     /// The readers that wait for a revision.

@@ -571,6 +571,7 @@ impl RaftNode {
                 barrier,
                 leader,
                 guesses: OnceLock::new(),
+                calls: OnceLock::new(),
                 describe: OnceLock::new(),
                 logins: OnceLock::new(),
                 waiters: Arc::default(),

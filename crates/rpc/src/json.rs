@@ -8,6 +8,7 @@
 //! **Invariant:** no web page can make a call. Cookies are ignored, and requests from pages are
 //! denied, because browsers present an admin's certificate without asking.
 
+mod forward;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod openapi;
@@ -42,7 +43,10 @@ use quorid_runtime::traces;
 use quorid_service::{IfNotLeader, Interface};
 use tokio::time::Instant;
 
-pub use self::{openapi::DOCUMENT as OPENAPI, problem::Problem, routes::list as routes};
+pub use self::{
+    forward::serve_forwarded_calls, openapi::DOCUMENT as OPENAPI, problem::Problem,
+    routes::list as routes,
+};
 use self::{
     routes::{Reply, Route},
     writer::Message,
@@ -167,7 +171,7 @@ async fn call(
     {
         call.check_account_kind(*kind, account).await?;
     }
-    let answer = (route.call)(call, request.message.into()).await?;
+    let answer = forward::call_anywhere(frontend, &caller, route, request.message.into()).await?;
     let mut response = respond(route, &answer.value, request.dry_run);
     let revision = HeaderValue::from(answer.revision.0);
     response.headers_mut().insert(REVISION_HEADER, revision);

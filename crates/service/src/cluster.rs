@@ -13,7 +13,8 @@ use quorid_directory::{
 };
 use quorid_net::named_server::NamedServer;
 use quorid_node::{
-    ObservedCluster, PeerStatus, ServerStatus, ServerStatusCallback, StateBackupReader,
+    ForwardResponse, ForwardedCall, ForwardedCallHandler, ObservedCluster, PeerStatus,
+    ServerStatus, ServerStatusCallback, StateBackupReader,
 };
 use quorid_runtime::audit::AuditLine;
 use quorid_state::ReadView;
@@ -100,6 +101,36 @@ impl Cluster<'_> {
     /// Sets the function that answers status requests from other servers.
     pub fn set_status_provider(self, describe: ServerStatusCallback) {
         self.service.node.set_status_provider(describe);
+    }
+
+    /// Sets the function that executes the calls that followers forward.
+    pub fn set_call_handler(self, handler: ForwardedCallHandler) {
+        self.service.node.set_call_handler(handler);
+    }
+
+    /// Checks that the client is an admin, and has the leader execute its call of the API. `path`
+    /// is the method's gRPC path, and `request` its encoded message.
+    pub async fn forward_call(
+        self,
+        caller: &Caller,
+        path: &str,
+        request: Vec<u8>,
+    ) -> Result<ForwardResponse, ServiceError> {
+        // The leader does not see the client's certificate, so this server must know all
+        // revocations.
+        self.service.read_barrier(caller).await?;
+        let permissions = self.service.permissions();
+        let principal = permissions
+            .authorize_admin(caller, "changing the cluster")
+            .await?;
+        let call = ForwardedCall {
+            path: path.to_owned(),
+            request,
+            principal,
+            client: caller.address.clone(),
+            dry_run: caller.dry_run,
+        };
+        Ok(self.service.node.forward_call(call).await?)
     }
 
     /// Asks all other servers of the cluster for their status. Returns the status or an error for

@@ -110,9 +110,9 @@ pub use self::{
 use quorid_directory::Time;
 use quorid_node::RaftNode;
 pub use quorid_node::{
-    ClusterMember, DiskShortage, Freshness, IfNotLeader, MembershipError, NotReady,
-    ObservedCluster, PeerStatus, RaftRole, ServerStatus, ServerUnavailable, StateBackupReader,
-    Timing,
+    ClusterMember, DiskShortage, ForwardResponse, ForwardedCall, Freshness, IfNotLeader,
+    MembershipError, NotReady, ObservedCluster, PeerStatus, RaftRole, ServerStatus,
+    ServerUnavailable, StateBackupReader, Timing,
 };
 use quorid_passwords::HashPool;
 use quorid_runtime::{

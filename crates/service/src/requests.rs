@@ -4,9 +4,9 @@ use quorid_directory::{
     AttributeEdit, AttributeNumber, ChangeAuthor, ChangeMetadata, ClearTextPassword, ClientAddress,
     CommonName, DirectoryObject, EditAction, GroupMemberEdits, LOGIN_NAME, ObjectId, ObjectKind,
     ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal, RequestId,
-    Revision, Schema, StoredHash, Time, TokenPurpose, Username,
+    Revision, Schema, StoredHash, Time, TokenId, TokenPurpose, Username,
 };
-use quorid_node::{Freshness, IfNotLeader};
+use quorid_node::{ForwardedCall, Freshness, IfNotLeader};
 use quorid_oidc::SecretFromOauthClient;
 use quorid_passwords::Scope;
 use quorid_runtime::{revoked::Issuance, source::SourceAddress};
@@ -63,6 +63,35 @@ impl Caller {
             checks_second_factor: false,
             interface: Interface::Api,
         }
+    }
+
+    /// Creates the client of a call that a follower has forwarded. Its permissions are checked
+    /// against this server's state, and its requests are never forwarded again.
+    #[must_use]
+    pub fn forwarded(call: &ForwardedCall) -> Self {
+        let mut caller = Self::new(call.client.clone());
+        caller.if_not_leader = IfNotLeader::Refuse;
+        caller.dry_run = call.dry_run;
+        match &call.principal {
+            Principal::Unauthenticated => {}
+            Principal::Admin(name) => caller.admin = Some(name.clone()),
+            Principal::Account { id, password } => {
+                caller.login = Some(LoginCredentials::Verified {
+                    account: *id,
+                    password_version: *password,
+                });
+            }
+            Principal::Token { id, account } => {
+                caller.login = Some(LoginCredentials::ForwardedToken {
+                    id: *id,
+                    account: *account,
+                });
+            }
+        }
+        if caller.login.is_some() {
+            caller.principal = Some(call.principal.clone());
+        }
+        caller
     }
 
     /// The login that the client has sent.
@@ -159,6 +188,14 @@ pub enum LoginCredentials {
         /// Revision of the directory at which the verified password was set.
         password_version: Revision,
     },
+    /// Login with a token whose secret a follower has verified, for a call that it forwards. It is
+    /// valid while the token may make an admin's changes.
+    ForwardedToken {
+        /// Id of the verified token.
+        id: TokenId,
+        /// Id of the account that owns the token.
+        account: ObjectId,
+    },
 }
 
 impl LoginCredentials {
@@ -185,7 +222,7 @@ impl LoginCredentials {
         match self {
             Self::Password { login_name, .. } => Some(login_name),
             Self::Token { login_name, .. } => login_name.as_ref(),
-            Self::AccessToken { .. } | Self::Verified { .. } => None,
+            Self::AccessToken { .. } | Self::Verified { .. } | Self::ForwardedToken { .. } => None,
         }
     }
 }

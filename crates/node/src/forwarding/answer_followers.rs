@@ -2,9 +2,9 @@
 //! statement about the identity of the client: a malicious member could also be elected and write
 //! anything.
 //!
-//! **Invariant:** the leader does three things for clients of other servers: it proposes a command,
-//! it names the revision for a linearizable read or a lease, and it counts wrong passwords. It
-//! never forwards these requests.
+//! **Invariant:** the leader does four things for clients of other servers: it proposes a command,
+//! it names the revision for a linearizable read or a lease, it counts wrong passwords, and it
+//! executes a few admin calls (`forwarded_calls`). It never forwards these requests.
 
 use std::{
     sync::{Arc, Weak},

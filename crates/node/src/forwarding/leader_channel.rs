@@ -343,7 +343,7 @@ impl LeaderChannel {
         Err(ForwardedRequestError::Retry(error))
     }
 
-    fn client(&self, leader: &ClusterMember) -> PeerGrpcClient {
+    pub(super) fn client(&self, leader: &ClusterMember) -> PeerGrpcClient {
         let mut connection = self.connection.lock();
         match &*connection {
             Some((id, client)) if *id == leader.id => client.clone(),

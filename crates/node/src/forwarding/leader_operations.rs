@@ -231,14 +231,14 @@ impl RaftNode {
 }
 
 /// The server that executes a request.
-enum Leader {
+pub(super) enum Leader {
     Local,
     Remote(ClusterMember),
 }
 
 /// Finds the leader for a client's request, and the next leader after a failure, until the time for
 /// the request is over.
-struct LeaderSearch<'n> {
+pub(super) struct LeaderSearch<'n> {
     node: &'n RaftNode,
     /// Closes when this server shuts down.
     cluster: watch::Receiver<Arc<ObservedCluster>>,
@@ -250,7 +250,7 @@ struct LeaderSearch<'n> {
 }
 
 impl<'n> LeaderSearch<'n> {
-    fn new(node: &'n RaftNode) -> Self {
+    pub(super) fn new(node: &'n RaftNode) -> Self {
         let time_limit = node.config().write_timeout + node.parts().leases.failover_wait();
         Self {
             node,
@@ -262,7 +262,7 @@ impl<'n> LeaderSearch<'n> {
     }
 
     /// Waits for a leader and returns it. After a failed attempt, pauses first.
-    async fn next(&mut self) -> Result<Leader, ServerUnavailable> {
+    pub(super) async fn next(&mut self) -> Result<Leader, ServerUnavailable> {
         if self.last_error.is_some() {
             // For a moment after its failure, the old leader may still be named as the current one.
             // A new one refuses commands until a majority has answered it.
@@ -309,7 +309,10 @@ impl<'n> LeaderSearch<'n> {
 
     /// Stores the error of a request to the leader if the request may be repeated. Returns any
     /// other error as the final one.
-    fn record_failure(&mut self, failure: ForwardedRequestError) -> Result<(), ServerUnavailable> {
+    pub(super) fn record_failure(
+        &mut self,
+        failure: ForwardedRequestError,
+    ) -> Result<(), ServerUnavailable> {
         match (failure, &self.last_error) {
             (ForwardedRequestError::Final(why), _) => Err(self.final_error(why)),
             // An earlier attempt may have executed the command, even if this attempt did not, so

@@ -113,6 +113,10 @@ async fn every_message(client: &mut PeerGrpcClient, from: u64) -> Vec<(&'static 
                 .await
                 .err(),
         ),
+        (
+            "call",
+            client.forward(proto::ForwardRequest::default()).await.err(),
+        ),
         ("clock", client.clock(proto::ClockRequest {}).await.err()),
         ("room", client.room(proto::RoomRequest {}).await.err()),
         (

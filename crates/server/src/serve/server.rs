@@ -296,6 +296,7 @@ impl RunningServer {
             threads: Arc::clone(&threads),
         });
         frontend.serve_status_requests();
+        quorid_rpc::json::serve_forwarded_calls(&frontend);
         let backups = ScheduledBackups::start(&node, &frontend, &config);
         spawn_email_senders(&node, &frontend);
         let service = &frontend.service;

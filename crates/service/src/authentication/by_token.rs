@@ -246,7 +246,8 @@ pub(crate) fn claimed_account(
         LoginCredentials::Token { token, .. } | LoginCredentials::AccessToken { token, .. } => {
             view.token(&token.id)?.map(|token| token.account)
         }
-        LoginCredentials::Verified { account, .. } => Some(*account),
+        LoginCredentials::Verified { account, .. }
+        | LoginCredentials::ForwardedToken { account, .. } => Some(*account),
     })
 }
 

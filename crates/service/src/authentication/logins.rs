@@ -22,8 +22,8 @@ use std::{
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, ObjectId, ObjectSelector, ObjectView as _, PasswordSource,
-    Principal, Revision, StateView as _, TokenPurpose, Username,
+    Action, ClearTextPassword, ClientAddress, ObjectId, ObjectSelector, ObjectView as _,
+    PasswordSource, Principal, Revision, StateView as _, TokenPurpose, Username,
 };
 use quorid_runtime::{
     access::AccessDenied,
@@ -85,7 +85,7 @@ impl<'a> Authenticator<'a> {
                 LoginCredentials::AccessToken { .. } => {
                     logins.token_accepted(caller, account, TokenPurpose::AdminAccess);
                 }
-                LoginCredentials::Verified { .. } => {}
+                LoginCredentials::Verified { .. } | LoginCredentials::ForwardedToken { .. } => {}
             }
         }
         Ok((account, principal))
@@ -149,6 +149,13 @@ impl<'a> Authenticator<'a> {
                     account,
                     password_version,
                 } => self.authenticate_verified(*account, *password_version)?,
+                LoginCredentials::ForwardedToken { id, account } => {
+                    let principal = Principal::Token {
+                        id: *id,
+                        account: *account,
+                    };
+                    self.authenticate_forwarded(caller, principal)?
+                }
             };
             self.service
                 .factors()
@@ -170,6 +177,18 @@ impl<'a> Authenticator<'a> {
             }
             Ok(authenticated)
         })
+    }
+
+    /// Accepts a token that a follower has verified, if it may still make an admin's changes.
+    fn authenticate_forwarded(
+        self,
+        caller: &Caller,
+        principal: Principal,
+    ) -> Result<Authenticated, ServiceError> {
+        let view = self.service.node.read()?;
+        let permissions = self.service.permissions();
+        permissions.check_permission(caller, &view, &principal, Action::Operate)?;
+        Ok(Authenticated::repeat(principal))
     }
 
     /// Accepts an earlier login again if the account still has that password and may log in.

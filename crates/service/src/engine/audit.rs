@@ -227,6 +227,7 @@ impl Audit<'_> {
                 line.token = token.id.to_string();
             }
             Some(LoginCredentials::AccessToken { token, .. }) => line.token = token.id.to_string(),
+            Some(LoginCredentials::ForwardedToken { id, .. }) => line.token = id.to_string(),
         }
         line
     }

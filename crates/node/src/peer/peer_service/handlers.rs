@@ -21,7 +21,7 @@ use tracing::{error, warn};
 
 use super::{IntoGrpcStatus as _, PeerService, RunningRaftEngine, caller_name, introduction};
 use crate::{
-    forwarding::answer_followers,
+    forwarding::{answer_followers, forwarded_calls},
     metrics::Pick as _,
     peer::{
         peer_logins, peer_status,
@@ -380,6 +380,15 @@ impl Peer for PeerService {
         let now = self.local.clock.now();
         let answer = answer_followers::propose(&node, now, request.into_inner());
         Ok(Response::new(answer.await?))
+    }
+
+    async fn forward(
+        &self,
+        request: Request<proto::ForwardRequest>,
+    ) -> Result<Response<proto::ForwardResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let answer = forwarded_calls::answer(&node, request.into_inner()).await?;
+        Ok(Response::new(answer))
     }
 
     async fn read_index(
