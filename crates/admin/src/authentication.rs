@@ -1,6 +1,7 @@
 //! Tokens, sessions, MFA methods and login requirements.
 
 mod factor_calls;
+pub mod factor_reset;
 mod import_calls;
 mod login_calls;
 pub mod policy;

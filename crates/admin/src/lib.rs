@@ -5,7 +5,7 @@
 //! and orders its requests so that an interruption never grants unintended access. It sends them
 //! through a [`quorid_api::Client`], which on a server calls these methods directly.
 //!
-//! **Invariant:** nothing here prints, opens a file or connects to another host. The interface does
+//! **Invariant:** no plan prints, opens a file or connects to another host. The interface does
 //! that.
 //!
 //! This crate is internal: its public items may change in any version.

@@ -1,8 +1,9 @@
-//! Finds the provider that a spec names.
+//! Upstream identity providers.
 
 mod calls;
 
-use quorid_api::{Client, Provider};
+use quorid_api::{Client, Provider, ProviderSettings};
+use quorid_service::providers::Settings;
 
 use crate::{Error, ErrorKind, Result};
 
@@ -15,5 +16,22 @@ pub async fn find(name: &str, client: &Client) -> Result<Provider> {
             format!("there is no identity provider `{name}`"),
         )
         .hint("quorid provider list")),
+    }
+}
+
+/// Converts the settings of a provider to their message.
+pub(crate) fn provider_settings(settings: Settings) -> ProviderSettings {
+    ProviderSettings {
+        name: settings.name,
+        label: settings.label,
+        preset: settings.preset.as_str().to_owned(),
+        issuer: settings.issuer,
+        client_id: settings.client_id,
+        scopes: settings.scopes,
+        admits: settings.admits,
+        creates: settings.creates,
+        links_by: settings.links_by,
+        trusted_amr: settings.trusted_amr,
+        keys: settings.keys,
     }
 }

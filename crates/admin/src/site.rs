@@ -11,3 +11,5 @@ pub mod saml_keys;
 pub mod settings;
 mod settings_calls;
 mod sso_calls;
+pub(crate) mod stored;
+pub mod test_email;

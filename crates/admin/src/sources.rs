@@ -16,5 +16,6 @@ pub mod reader;
 mod replicas;
 mod report;
 pub mod spec;
+mod stored;
 
 pub use self::client::Client;

@@ -21,7 +21,7 @@ pub const LACKS_SECRET: &str = "it is not encrypted, so it does not include the 
 const ARCHIVE_LAG_MAX_MS: u64 = 5 * 60_000;
 /// What [`Frontend::backup_gap`] returns in a restore drill: a test restore that is cut off from
 /// external systems.
-pub(crate) const DRILL: &str = "this is a restore drill, which makes no scheduled backups";
+pub const DRILL: &str = "this is a restore drill, which makes no scheduled backups";
 
 /// A place for scheduled backups. A server has at most one of each kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]

@@ -29,7 +29,7 @@ use tokio::time::Instant;
 
 pub use self::warnings::send_warnings;
 pub(crate) use self::warnings::sentence;
-use crate::{Frontend, site::invalid};
+use crate::{Frontend, invalid};
 
 /// Why this server does not serve HTTPS with the cluster's certificate.
 #[derive(Debug, thiserror::Error)]

@@ -11,18 +11,12 @@ mod callers;
 pub mod certificates;
 pub mod doctor;
 pub mod envelope;
-pub mod factor_reset;
 pub mod http_status;
 pub mod links;
 pub mod methods;
 pub mod metrics;
-mod providers;
 pub mod route_table;
 pub mod servers;
-mod site;
-mod sources;
-mod test_delivery;
-mod test_email;
 
 use std::sync::Arc;
 
@@ -38,17 +32,15 @@ use quorid_runtime::{
     source::IpNetwork,
     traces::RequestTracer,
 };
-use quorid_service::{DirectoryService, Timing};
+use quorid_service::{DirectoryService, SsoUpdateError, Timing};
 use tokio::{
     sync::{Semaphore, watch},
     time::Instant,
 };
 
-pub use self::providers::provider_settings;
 pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
     servers::StatusCache,
-    test_email::TestEmailError,
 };
 use crate::{backups::BackupPlaces, metrics::Metrics};
 
@@ -122,6 +114,14 @@ impl Frontend {
     #[must_use]
     pub fn phase(&self) -> ShutdownPhase {
         *self.phase.borrow()
+    }
+}
+
+/// Creates the error for an invalid value of `setting`.
+pub fn invalid(setting: &'static str, why: impl ToString) -> SsoUpdateError {
+    SsoUpdateError::Invalid {
+        setting,
+        why: why.to_string(),
     }
 }
 

@@ -30,13 +30,9 @@ impl Call<'_> {
         let account = convert::account_name(&request.account)?;
         let id = convert::request_id(&request.request_id)?;
         let (reset, email) = if request.reinvite {
-            self.frontend
-                .reset_factors_to_reinvite(self.caller, account, id)
-                .await?
+            self.reset_mfa_to_reinvite(account, id).await?
         } else {
-            self.frontend
-                .reset_factors(self.caller, account, id)
-                .await?
+            self.reset_mfa(account, id).await?
         };
         Ok(reset.map(|reset| convert::factor_reset(reset, email)))
     }

@@ -4,10 +4,10 @@ use quorid_api::proto::{
     ListFactorsResponse, RememberedDevice, ResetFactorsResponse, SecondFactor,
 };
 use quorid_directory::{AccountToken, SecondFactorKind};
-use quorid_frontend::factor_reset::FactorResetEmailOutcome;
 use quorid_service::{AccountSecondFactors, Issuer, SecondFactorReset};
 
 use super::timestamp;
+use crate::authentication::factor_reset::FactorResetEmailOutcome;
 
 /// Converts the MFA methods of an account to a gRPC response. Recovery codes are only counted.
 pub(crate) fn factor_list(

@@ -178,7 +178,7 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
     settings.complete();
     quorid_service::providers::check_settings(&settings)
         .map_err(|why| Error::input(why.to_string()))?;
-    Ok(quorid_frontend::provider_settings(settings))
+    Ok(crate::providers::provider_settings(settings))
 }
 
 impl From<ProviderSettings> for ProviderEntry {

@@ -10,13 +10,13 @@ use quorid_api::{
     },
 };
 use quorid_directory::{ObjectId, providers::Permission};
-use quorid_frontend::provider_settings;
 use quorid_service::{
     AtRevision, ReadConsistency,
     providers::{Error, Preset, Settings, ShownLink, Status},
 };
 use zeroize::Zeroizing;
 
+use super::provider_settings;
 use crate::{
     ErrorKind,
     call::{Call, CallResult},

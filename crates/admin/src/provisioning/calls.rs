@@ -93,10 +93,7 @@ impl Call<'_> {
         self.target(&request.app, &request.protocol).await?;
         let app = convert::account_name(&request.app)?;
         let protocol = protocol(&request.protocol)?;
-        let sent = self
-            .frontend
-            .test_target(self.caller, &app, protocol)
-            .await?;
+        let sent = self.test_target(&app, protocol).await?;
         let value = match sent {
             Ok(findings) => TestReceiverResponse {
                 error: String::new(),

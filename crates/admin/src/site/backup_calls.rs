@@ -13,14 +13,14 @@ use crate::{
 
 impl Call<'_> {
     pub(crate) async fn get_backups(self, _: GetBackupsRequest) -> CallResult<BackupStatus> {
-        Ok(self.frontend.site(self.caller).await?.map(status))
+        Ok(self.site().await?.map(status))
     }
 
     pub(crate) async fn update_backups(
         self,
         request: UpdateBackupsRequest,
     ) -> CallResult<BackupStatus> {
-        let site = self.frontend.site(self.caller).await?.value;
+        let site = self.site().await?.value;
         let recipients = backups::recipients(&site);
         let stored = UpdateBackupsRequest {
             backups: Some(status(site)),

@@ -95,11 +95,11 @@ impl Call<'_> {
     }
 
     pub(crate) async fn get_site(self, _: GetSiteRequest) -> CallResult<SiteSettings> {
-        Ok(self.frontend.site(self.caller).await?)
+        Ok(self.site().await?)
     }
 
     pub(crate) async fn change_site(self, request: ChangeSiteRequest) -> CallResult<SiteSettings> {
-        self.frontend.change_site(self.caller, &request).await?;
-        Ok(self.frontend.site(self.caller).await?)
+        self.store_site(&request).await?;
+        Ok(self.site().await?)
     }
 }

@@ -15,15 +15,11 @@ use crate::{
 
 impl Call<'_> {
     pub(crate) async fn get_email(self, _: GetEmailRequest) -> CallResult<EmailStatus> {
-        Ok(self
-            .frontend
-            .site(self.caller)
-            .await?
-            .map(|site| EmailStatus {
-                settings: Some(site.mail.unwrap_or_default()),
-                has_secret: !site.mail_secret_fingerprint.is_empty(),
-                overridden_by: site.report.unwrap_or_default().servers_with_own_mail,
-            }))
+        Ok(self.site().await?.map(|site| EmailStatus {
+            settings: Some(site.mail.unwrap_or_default()),
+            has_secret: !site.mail_secret_fingerprint.is_empty(),
+            overridden_by: site.report.unwrap_or_default().servers_with_own_mail,
+        }))
     }
 
     pub(crate) async fn update_email(self, request: UpdateEmailRequest) -> CallResult<EmailStatus> {
@@ -40,7 +36,7 @@ impl Call<'_> {
             skip_test: request.skip_test,
             ..ChangeSiteRequest::default()
         };
-        self.frontend.change_site(self.caller, &change).await?;
+        self.store_site(&change).await?;
         if self.caller.dry_run {
             return self.at_current_revision(email);
         }
@@ -52,7 +48,7 @@ impl Call<'_> {
             mail: Some(MailSettings::default()),
             ..ChangeSiteRequest::default()
         };
-        self.frontend.change_site(self.caller, &change).await?;
+        self.store_site(&change).await?;
         self.at_current_revision(())
     }
 
@@ -62,9 +58,9 @@ impl Call<'_> {
     ) -> CallResult<SendTestMailResponse> {
         let to = AttributeSyntax::Mail.parse(&request.to);
         let to = to.map_err(|why| RequestError::Argument { field: "to", why })?;
-        let (frontend, to) = (self.frontend, to.to_string());
-        let sent = frontend.send_test_email(self.caller, &to).await?;
-        let email = frontend.email();
+        let to = to.to_string();
+        let sent = self.send_test_email(&to).await?;
+        let email = self.frontend.email();
         Ok(AtRevision {
             value: SendTestMailResponse {
                 mail_server: email.map_or_else(String::new, |email| email.settings.server()),

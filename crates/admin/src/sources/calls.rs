@@ -22,35 +22,29 @@ use crate::{
 impl Call<'_> {
     pub(crate) async fn list_sources(self, request: ListSourcesRequest) -> CallResult<SourceList> {
         let name = &request.unstored_of;
-        Ok(self
-            .frontend
-            .sources_with_unstored(self.caller, name)
-            .await?)
+        Ok(self.sources_with_unstored(name).await?)
     }
 
     pub(crate) async fn set_source(self, request: SetSourceRequest) -> CallResult<SourceList> {
-        Ok(Box::pin(self.frontend.set_source(self.caller, request)).await?)
+        Ok(Box::pin(self.save_source(request)).await?)
     }
 
     pub(crate) async fn remove_source(
         self,
         request: RemoveSourceRequest,
     ) -> CallResult<SourceList> {
-        Ok(self
-            .frontend
-            .remove_source(self.caller, &request.name)
-            .await?)
+        Ok(self.remove_source_named(&request.name).await?)
     }
 
     pub(crate) async fn sync_source(self, request: SyncSourceRequest) -> CallResult<SourceList> {
-        Ok(self.frontend.request_sync(self.caller, &request).await?)
+        Ok(self.request_sync(&request).await?)
     }
 
     pub(crate) async fn record_file_sync(
         self,
         request: RecordFileSyncRequest,
     ) -> CallResult<SourceList> {
-        Ok(self.frontend.record_file_sync(self.caller, request).await?)
+        Ok(self.store_file_sync(request).await?)
     }
 
     pub(crate) async fn get_source(self, request: GetSourceRequest) -> CallResult<Source> {
@@ -60,7 +54,7 @@ impl Call<'_> {
     pub(crate) async fn create_source(self, request: CreateSourceRequest) -> CallResult<Source> {
         let source = request.source.unwrap_or_default();
         let name = name_of(&source);
-        let all = self.frontend.sources(self.caller).await?;
+        let all = self.sources().await?;
         if select(all, name).is_ok() {
             let why = format!("the source `{name}` already exists");
             return Err(CallError::already_exists(Reason::SourceExists, why));
@@ -92,7 +86,7 @@ impl Call<'_> {
 
     pub(crate) async fn delete_source(self, request: DeleteSourceRequest) -> CallResult<()> {
         self.source(&request.name).await?;
-        let removed = self.frontend.remove_source(self.caller, &request.name);
+        let removed = self.remove_source_named(&request.name);
         Ok(removed.await?.map(drop))
     }
 
@@ -106,7 +100,7 @@ impl Call<'_> {
             ..SetSourceRequest::default()
         };
         let mut response = TestSourceResponse::default();
-        match Box::pin(self.frontend.set_source(self.caller, test)).await {
+        match Box::pin(self.save_source(test)).await {
             Ok(tested) => response.results = tested.value.test_results,
             // A failure of the source is the result of the test, not an error of the call.
             Err(SsoUpdateError::Invalid { why, .. }) => response.error = why,
@@ -123,10 +117,7 @@ impl Call<'_> {
             approve: request.approve,
             adopt: request.adopt,
         };
-        select(
-            self.frontend.request_sync(self.caller, &sync).await?,
-            &sync.name,
-        )
+        select(self.request_sync(&sync).await?, &sync.name)
     }
 
     pub(crate) async fn list_unstored_passwords(
@@ -134,9 +125,7 @@ impl Call<'_> {
         request: ListUnstoredPasswordsRequest,
     ) -> CallResult<ListUnstoredPasswordsResponse> {
         let source = self.source(&request.name).await?.value;
-        let list = self
-            .frontend
-            .sources_with_unstored(self.caller, name_of(&source));
+        let list = self.sources_with_unstored(name_of(&source));
         Ok(list.await?.map(|list| ListUnstoredPasswordsResponse {
             count: list.unstored_count,
             usernames: list.unstored_users,
@@ -145,7 +134,7 @@ impl Call<'_> {
 
     /// Reads the source with this name, for an admin.
     async fn source(self, name: &str) -> CallResult<Source> {
-        select(self.frontend.sources(self.caller).await?, name)
+        select(self.sources().await?, name)
     }
 
     async fn store_source(

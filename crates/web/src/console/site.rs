@@ -75,10 +75,8 @@ pub(super) async fn save(
         return Ok(Err((StatusCode::UNPROCESSABLE_ENTITY, unchanged(&why))));
     }
     let saved = async {
-        visit
-            .web
-            .change_site(&confirmation::caller(visit)?, request)
-            .await
+        let caller = confirmation::caller(visit)?;
+        visit.call_as(&caller).store_site(request).await
     };
     match Box::pin(saved).await {
         Ok(()) => Ok(Ok(())),

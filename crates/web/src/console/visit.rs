@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use http::HeaderMap;
+use quorid_admin::call::Call;
 use quorid_api::Client;
 use quorid_directory::{
     AttributeEdit, AttributeNumber, DirectoryObject, EditAction, ObjectSelector, Revision, Role,
@@ -134,6 +135,16 @@ impl Visit {
     /// Like [`client`](Self::client), with the permissions of `caller`.
     pub(super) fn client_as(&self, caller: Caller) -> Client {
         quorid_admin::client(&self.web.frontend, caller)
+    }
+
+    /// Returns the admin use cases, with the visitor's permissions.
+    pub(super) fn call(&self) -> Call<'_> {
+        self.call_as(&self.caller)
+    }
+
+    /// Like [`call`](Self::call), with the permissions of `caller`.
+    pub(super) fn call_as<'a>(&'a self, caller: &'a Caller) -> Call<'a> {
+        Call::new(&self.web.frontend, caller)
     }
 
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because

@@ -1,7 +1,7 @@
 //! Web console form with which the help desk resets the second factors of an account.
 
+use quorid_admin::authentication::factor_reset::FactorResetEmailOutcome;
 use quorid_directory::{DirectoryObject, ObjectKind, ObjectSelector};
-use quorid_frontend::factor_reset::FactorResetEmailOutcome;
 use quorid_languages::Language;
 use quorid_service::ServiceError;
 
@@ -32,9 +32,7 @@ pub(crate) fn section(language: Language, account: &DirectoryObject) -> PageSect
 }
 
 pub(crate) async fn reset(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let reset = visit
-        .web
-        .reset_factors(&visit.caller, selector.clone(), None);
+    let reset = visit.call().reset_mfa(selector.clone(), None);
     let (reset, email) = reset.await?;
     let reset = reset.value;
     let language = visit.language;

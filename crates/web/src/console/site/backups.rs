@@ -33,7 +33,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
             back_up_now: true,
             ..ChangeSiteRequest::default()
         };
-        match Box::pin(visit.web.change_site(&visit.caller, &request)).await {
+        match Box::pin(visit.call().store_site(&request)).await {
             Ok(()) => return Ok(Reply::To(Url::Backups.done("due"))),
             Err(SsoUpdateError::Failed(error)) => return Err(error),
             Err(why) => {
@@ -120,7 +120,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Some(page) = site::without_sso(visit, TITLE) {
         return Ok(page.into());
     }
-    let stored = visit.web.site(&visit.caller).await?.value;
+    let stored = visit.call().site().await?.value;
     let mut backups = stored.backups.clone().unwrap_or_default();
     backups.recipients = quorid_admin::site::backups::recipients(&stored);
     let mut generate_key = backups.recipients.is_empty();

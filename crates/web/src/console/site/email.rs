@@ -46,7 +46,7 @@ async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
             return Ok(page.invalid_input(text));
         }
     };
-    Ok(match visit.web.send_test_email(&visit.caller, &to).await? {
+    Ok(match visit.call().send_test_email(&to).await? {
         Ok(()) => page.with_success(&format!(
             "The SMTP server accepted an email to {to}. Check that it arrives and is not marked as spam."
         )),
@@ -61,7 +61,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Some(page) = site::without_sso(visit, TITLE) {
         return Ok(page.into());
     }
-    let stored = visit.web.site(&visit.caller).await?.value;
+    let stored = visit.call().site().await?.value;
     let mut email = stored.mail.unwrap_or_default();
     let mut invalid = None;
     let fields = form_fields(

@@ -25,7 +25,7 @@ use crate::{
 };
 
 pub(crate) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
-    let sources = visit.web.sources(&visit.caller).await?.value.sources;
+    let sources = visit.call().sources().await?.value.sources;
     let rows = sources.iter().filter_map(|source| {
         let settings = source.settings.as_ref()?;
         Some(vec![
@@ -57,7 +57,7 @@ pub(crate) async fn show(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
                 dry_run: true,
                 ..SyncSourceRequest::default()
             };
-            let result = Box::pin(visit.web.request_sync(&visit.caller, &request)).await;
+            let result = Box::pin(visit.call().request_sync(&request)).await;
             (result, Url::Source(&settings.name).into())
         }
         action @ ("pause" | "resume") => {
@@ -70,7 +70,7 @@ pub(crate) async fn show(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
                 skip_test: true,
                 ..SetSourceRequest::default()
             };
-            let result = Box::pin(visit.web.set_source(&visit.caller, request)).await;
+            let result = Box::pin(visit.call().save_source(request)).await;
             (result, Url::Source(&settings.name).done(action))
         }
         _ => return Ok(page.into()),
@@ -202,7 +202,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
         approve,
         adopt,
     };
-    let result = Box::pin(visit.web.request_sync(&visit.caller, &request)).await;
+    let result = Box::pin(visit.call().request_sync(&request)).await;
     reply(result, page, Url::Source(name).into())
 }
 
@@ -246,14 +246,14 @@ pub(crate) async fn remove(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     }
     let removed = async {
         let caller = confirmation::caller(visit)?;
-        visit.web.remove_source(&caller, name).await
+        visit.call_as(&caller).remove_source_named(name).await
     };
     reply(Box::pin(removed).await, page, Url::Sources.done("removed"))
 }
 
 /// Finds a source by name. Its settings are moved out of it, and returned beside it.
 async fn find(visit: &Visit, name: &str) -> Result<Option<(Source, SourceSettings)>, ServiceError> {
-    let sources = visit.web.sources(&visit.caller).await?.value.sources;
+    let sources = visit.call().sources().await?.value.sources;
     Ok(sources.into_iter().find_map(|mut source| {
         let settings = source.settings.take()?;
         let is_named = settings.name.eq_ignore_ascii_case(name);

@@ -92,7 +92,7 @@ async fn answer(
     };
     let result = async {
         let caller = confirmation::caller(visit)?;
-        visit.web.set_source(&caller, request).await
+        visit.call_as(&caller).save_source(request).await
     };
     match Box::pin(result).await {
         Ok(tested) if test_only => Ok(with_test_results(page, tested.value.test_results).into()),

@@ -9,30 +9,31 @@ use std::{sync::Arc, time::Duration};
 use quorid_api::proto::{self, BackupSettings, ChangeSiteRequest, SiteSettings};
 use quorid_directory::{BackupSchedule, Bucket, BucketRole, SiteEmail};
 use quorid_formats::backup_key::BackupPublicKey;
+use quorid_frontend::{backups, invalid};
 use quorid_languages::Language;
 use quorid_outbound::{
     bucket,
     email::{EmailSettings, MailTlsMode},
 };
 use quorid_service::{
-    AtRevision, Caller, ServiceError, SiteUpdate, SsoUpdate, SsoUpdateError, secret_fingerprint,
+    AtRevision, ServiceError, SiteUpdate, SsoUpdate, SsoUpdateError, secret_fingerprint,
 };
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
-use crate::{Frontend, backups};
+use crate::call::Call;
 
 /// Time limit for trying an SMTP server or a bucket. Both together stay below a client's default
 /// deadline.
 const TEST_TIMEOUT: Duration = Duration::from_secs(12);
 
-impl Frontend {
+impl Call<'_> {
     /// Returns the settings to an admin, with the reports of all servers.
-    pub async fn site(&self, caller: &Caller) -> Result<AtRevision<SiteSettings>, ServiceError> {
+    pub async fn site(self) -> Result<AtRevision<SiteSettings>, ServiceError> {
         let sso = self.service.sso();
-        let site = sso.current_site(caller).await?;
-        let is_read_only = self.service.permissions().is_read_only(caller).await?;
-        let report = self.all_servers().await?.site();
+        let site = sso.current_site(self.caller).await?;
+        let is_read_only = self.service.permissions().is_read_only(self.caller).await?;
+        let report = self.frontend.all_servers().await?.site();
         let fingerprint = |wrapped: Option<&Vec<u8>>| {
             let secret = wrapped.and_then(|wrapped| sso.site_secret(wrapped));
             secret.map_or_else(String::new, |secret| secret_fingerprint(secret.as_bytes()))
@@ -50,6 +51,7 @@ impl Frontend {
             mail: site.mail.map(email_message),
             backups: Some(backups_message(site.backups)),
             backup_gap: self
+                .frontend
                 .backup_gap(&report.places)
                 .unwrap_or_default()
                 .to_owned(),
@@ -60,18 +62,14 @@ impl Frontend {
 
     /// Validates and stores new settings. Unless `request.skip_test` is set, this server first
     /// tests the SMTP server and the bucket.
-    pub async fn change_site(
-        &self,
-        caller: &Caller,
-        request: &ChangeSiteRequest,
-    ) -> Result<(), SsoUpdateError> {
+    pub async fn store_site(self, request: &ChangeSiteRequest) -> Result<(), SsoUpdateError> {
         let sso = self.service.sso();
         // This comes first, because the tests contact servers that the caller names.
         let permissions = self.service.permissions();
         permissions
-            .authorize_admin(caller, "changing the email and backup settings")
+            .authorize_admin(self.caller, "changing the email and backup settings")
             .await?;
-        let stored = sso.current_site(caller).await?.value;
+        let stored = sso.current_site(self.caller).await?.value;
         // The settings are part of the single sign-on configuration, which needs an issuer.
         if sso.site()?.is_none() {
             return Err(SsoUpdateError::NoIssuer);
@@ -87,20 +85,22 @@ impl Frontend {
             site.mail = Some(self.checked_email(email, request, stored.mail).await?);
         }
         if let Some(backups) = &request.backups {
-            let schedule = self.checked_backups(caller, backups, request, stored.backups);
+            let schedule = self.checked_backups(backups, request, stored.backups);
             site.backups = Some(schedule.await?);
         }
         let update = SsoUpdate {
             site,
             ..SsoUpdate::default()
         };
-        sso.configure(caller, update, &self.threads).await.map(drop)
+        sso.configure(self.caller, update, &self.frontend.threads)
+            .await
+            .map(drop)
     }
 
     /// Validates and tests email settings, and returns them with the encrypted secret. Returns
     /// `None` if `requested` is empty, which removes the settings.
     async fn checked_email(
-        &self,
+        self,
         requested: &proto::MailSettings,
         request: &ChangeSiteRequest,
         stored: Option<SiteEmail>,
@@ -131,6 +131,7 @@ impl Frontend {
             invalid("mail.server", why)
         };
         let client = self
+            .frontend
             .mailer
             .client_for(settings, &secret)
             .map_err(|why| failed(why.to_string()))?;
@@ -144,8 +145,7 @@ impl Frontend {
     /// Validates backup settings, and tests their S3 bucket if they have one. The `recipients` are
     /// the backup keys: the public keys to which backups are encrypted.
     async fn checked_backups(
-        &self,
-        caller: &Caller,
+        self,
         requested: &BackupSettings,
         request: &ChangeSiteRequest,
         stored: BackupSchedule,
@@ -201,11 +201,15 @@ impl Frontend {
         let failed =
             |why: String| invalid("backups.bucket", format!("the bucket does not work: {why}"));
         let access = bucket::Access::new(&bucket, &secret);
-        let client =
-            bucket::Client::new(&bucket, access, &self.http_client, Arc::clone(&self.clock));
+        let client = bucket::Client::new(
+            &bucket,
+            access,
+            &self.frontend.http_client,
+            Arc::clone(&self.frontend.clock),
+        );
         let client = client.map_err(|why| failed(why.to_string()))?;
         // The test writes an object, which a dry run must not do.
-        if !request.skip_test && !caller.dry_run {
+        if !request.skip_test && !self.caller.dry_run {
             let tested = with_test_timeout(Box::pin(client.test())).await;
             tested.map_err(|why| failed(why.to_string()))?;
         }
@@ -219,7 +223,7 @@ impl Frontend {
     /// The stored one is kept if `given` is empty, or is the same secret, so that its ciphertext
     /// does not change. Returns `None` if `given` is empty and no stored secret can be decrypted.
     pub(crate) fn resolve_secret(
-        &self,
+        self,
         given: &str,
         stored: Option<Vec<u8>>,
     ) -> Result<Option<Secret>, SsoUpdateError> {
@@ -259,13 +263,6 @@ async fn with_test_timeout<E>(
 pub(crate) fn hide_fingerprint(fingerprint: &mut String) {
     if !fingerprint.is_empty() {
         "hidden".clone_into(fingerprint);
-    }
-}
-
-pub(crate) fn invalid(setting: &'static str, why: impl ToString) -> SsoUpdateError {
-    SsoUpdateError::Invalid {
-        setting,
-        why: why.to_string(),
     }
 }
 

@@ -3,10 +3,10 @@
 
 use quorid_directory::{ObjectSelector, RequestId};
 use quorid_outbound::email::{Email, EmailError};
-use quorid_service::{AtRevision, Caller, SecondFactorReset, ServiceError};
+use quorid_service::{AtRevision, SecondFactorReset, ServiceError};
 use tracing::{info, warn};
 
-use super::Frontend;
+use crate::call::Call;
 
 /// Whether the owner of an account was told by email that their second factors were reset.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,47 +29,41 @@ enum NotifyError {
     Send(#[from] EmailError),
 }
 
-impl Frontend {
+impl Call<'_> {
     /// Resets the second factors of an account, and notifies its owner. A reset stays valid if the
     /// email fails.
-    pub async fn reset_factors(
-        &self,
-        caller: &Caller,
+    pub async fn reset_mfa(
+        self,
         account: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
         let factors = self.service.factors();
-        let reset = factors.reset(caller, account, request).await?;
-        let outcome = self.notify_owner(caller, &reset.value).await;
+        let reset = factors.reset(self.caller, account, request).await?;
+        let outcome = self.notify_owner(&reset.value).await;
         Ok((reset, outcome))
     }
 
-    /// Like [`Self::reset_factors`], for a user who is about to be invited again. If a change of
+    /// Like [`Self::reset_mfa`], for a user who is about to be invited again. If a change of
     /// the cluster's domain invalidated their passkeys and left them without credentials, they get
     /// no reset email, because the invitation will explain it.
-    pub async fn reset_factors_to_reinvite(
-        &self,
-        caller: &Caller,
+    pub(super) async fn reset_mfa_to_reinvite(
+        self,
         account: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
         let factors = self.service.factors();
-        let reset = factors.reset(caller, account, request).await?;
+        let reset = factors.reset(self.caller, account, request).await?;
         let accounts = self.service.accounts();
         let outcome = if accounts.awaits_reinvitation(&reset.value.account)? {
             FactorResetEmailOutcome::NotNeeded
         } else {
-            self.notify_owner(caller, &reset.value).await
+            self.notify_owner(&reset.value).await
         };
         Ok((reset, outcome))
     }
 
-    async fn notify_owner(
-        &self,
-        caller: &Caller,
-        reset: &SecondFactorReset,
-    ) -> FactorResetEmailOutcome {
-        if !reset.had_factors || caller.dry_run {
+    async fn notify_owner(self, reset: &SecondFactorReset) -> FactorResetEmailOutcome {
+        if !reset.had_factors || self.caller.dry_run {
             return FactorResetEmailOutcome::NotNeeded;
         }
         if reset.is_keyed_retry {
@@ -96,14 +90,14 @@ impl Frontend {
         }
     }
 
-    async fn email_reset(&self, reset: &SecondFactorReset) -> Result<(), NotifyError> {
-        let email_client = self.email().ok_or(NotifyError::NotConfigured)?;
+    async fn email_reset(self, reset: &SecondFactorReset) -> Result<(), NotifyError> {
+        let email_client = self.frontend.email().ok_or(NotifyError::NotConfigured)?;
         let owner = &reset.owner;
         if owner.address.is_empty() {
             return Err(NotifyError::NoAddress);
         }
         let language = email_client.language(&owner.locale);
-        let brand = email_client.brand(&self.service);
+        let brand = email_client.brand(&self.frontend.service);
         let email = Email::new(language, language.text("notice-factors-reset"))
             .greet(&owner.name)
             .paragraph(&language.format("notice-factors-reset-lead", &[("site", &brand.name)]))

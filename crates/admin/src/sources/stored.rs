@@ -9,13 +9,11 @@ use quorid_api::proto::{
 use quorid_directory::{
     LdapSource, Revision, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource, Time,
 };
-use quorid_service::{AtRevision, Caller, ServiceError, SsoUpdateError, secret_fingerprint};
+use quorid_frontend::invalid;
+use quorid_service::{AtRevision, ServiceError, SsoUpdateError, secret_fingerprint};
 use zeroize::Zeroizing;
 
-use crate::{
-    Frontend,
-    site::{hide_fingerprint, invalid},
-};
+use crate::{call::Call, site::stored::hide_fingerprint};
 
 /// Maximum number of servers of one source. A login may wait for each of them.
 const URLS_MAX: usize = 4;
@@ -26,11 +24,11 @@ const UNSTORED_MAX: usize = 10_000;
 /// The sources after a change.
 type SourceListResult = Result<AtRevision<SourceList>, SsoUpdateError>;
 
-impl Frontend {
+impl Call<'_> {
     /// Returns all sources to an admin.
-    pub async fn sources(&self, caller: &Caller) -> Result<AtRevision<SourceList>, ServiceError> {
-        let sources = self.service.sources().current(caller).await?;
-        let is_read_only = self.service.permissions().is_read_only(caller).await?;
+    pub async fn sources(self) -> Result<AtRevision<SourceList>, ServiceError> {
+        let sources = self.service.sources().current(self.caller).await?;
+        let is_read_only = self.service.permissions().is_read_only(self.caller).await?;
         let to_message = |source: SyncSource| {
             let mut message = self.source_message(source);
             if is_read_only {
@@ -46,15 +44,16 @@ impl Frontend {
 
     /// Like [`Self::sources`]. Unless `name` is empty, also lists the users of the source `name`
     /// who have no stored password.
-    pub async fn sources_with_unstored(
-        &self,
-        caller: &Caller,
+    pub(super) async fn sources_with_unstored(
+        self,
         name: &str,
     ) -> Result<AtRevision<SourceList>, ServiceError> {
-        let mut list = self.sources(caller).await?;
+        let mut list = self.sources().await?;
         if !name.is_empty() {
             let sources = self.service.sources();
-            let mut names = sources.users_without_stored_password(caller, name).await?;
+            let mut names = sources
+                .users_without_stored_password(self.caller, name)
+                .await?;
             list.value.unstored_count = names.len() as u64;
             names.truncate(UNSTORED_MAX);
             list.value.unstored_users = names;
@@ -64,9 +63,9 @@ impl Frontend {
 
     /// Validates and stores the settings of a source. This server first tests an LDAP source,
     /// unless `request.skip_test` is set. With `request.test_only`, nothing is stored.
-    pub async fn set_source(&self, caller: &Caller, request: SetSourceRequest) -> SourceListResult {
+    pub async fn save_source(self, request: SetSourceRequest) -> SourceListResult {
         let requested = request.settings.clone().unwrap_or_default();
-        let (name, stored) = self.find_source(caller, &requested.name).await?;
+        let (name, stored) = self.find_source(&requested.name).await?;
         if requested.every_minutes > SourceSettings::EVERY_MINUTES_MAX {
             return Err(invalid(
                 "every_minutes",
@@ -102,10 +101,10 @@ impl Frontend {
             };
             self.service
                 .sources()
-                .change(caller, SourceStep::Set(settings))
+                .change(self.caller, SourceStep::Set(settings))
                 .await?;
         }
-        let list = self.sources(caller).await?;
+        let list = self.sources().await?;
         Ok(list.map(|list| SourceList {
             test_results,
             ..list
@@ -113,23 +112,19 @@ impl Frontend {
     }
 
     /// Removes a source. A missing one is not an error, so that the call can be retried.
-    pub async fn remove_source(&self, caller: &Caller, name: &str) -> SourceListResult {
-        let (name, _) = self.find_source(caller, name).await?;
+    pub async fn remove_source_named(self, name: &str) -> SourceListResult {
+        let (name, _) = self.find_source(name).await?;
         self.service
             .sources()
-            .change(caller, SourceStep::Remove(name))
+            .change(self.caller, SourceStep::Remove(name))
             .await?;
-        Ok(self.sources(caller).await?)
+        Ok(self.sources().await?)
     }
 
     /// Asks the leader to sync an LDAP source. The response's `request` is the revision of this
     /// request, by which the client recognizes the result of the sync later.
-    pub async fn request_sync(
-        &self,
-        caller: &Caller,
-        request: &SyncSourceRequest,
-    ) -> SourceListResult {
-        let (name, stored) = self.find_source(caller, &request.name).await?;
+    pub async fn request_sync(self, request: &SyncSourceRequest) -> SourceListResult {
+        let (name, stored) = self.find_source(&request.name).await?;
         let stored =
             stored.ok_or_else(|| invalid("name", format!("there is no source `{name}`")))?;
         if stored.settings.ldap.is_none() {
@@ -146,8 +141,8 @@ impl Frontend {
             adopts: request.adopt,
         };
         let step = SourceStep::Request { name, request };
-        let revision = self.service.sources().change(caller, step).await?;
-        let list = self.sources(caller).await?;
+        let revision = self.service.sources().change(self.caller, step).await?;
+        let list = self.sources().await?;
         Ok(list.map(|list| SourceList {
             request: revision.0,
             ..list
@@ -155,12 +150,8 @@ impl Frontend {
     }
 
     /// Stores the result of syncing a file.
-    pub async fn record_file_sync(
-        &self,
-        caller: &Caller,
-        request: RecordFileSyncRequest,
-    ) -> SourceListResult {
-        let (name, _) = self.find_source(caller, &request.name).await?;
+    pub(super) async fn store_file_sync(self, request: RecordFileSyncRequest) -> SourceListResult {
+        let (name, _) = self.find_source(&request.name).await?;
         let run = request.run.unwrap_or_default();
         let run = SourceRun {
             is_dry_run: run.dry_run,
@@ -176,22 +167,18 @@ impl Frontend {
             is_file: true,
             run: run.shortened(),
         };
-        self.service.sources().change(caller, step).await?;
-        Ok(self.sources(caller).await?)
+        self.service.sources().change(self.caller, step).await?;
+        Ok(self.sources().await?)
     }
 
     /// Authorizes the caller, and returns the normalized `name` and the source with that name, if
     /// any.
-    async fn find_source(
-        &self,
-        caller: &Caller,
-        name: &str,
-    ) -> Result<(String, Option<SyncSource>), SsoUpdateError> {
+    async fn find_source(self, name: &str) -> Result<(String, Option<SyncSource>), SsoUpdateError> {
         let permissions = self.service.permissions();
         permissions
-            .authorize_admin(caller, "changing a source")
+            .authorize_admin(self.caller, "changing a source")
             .await?;
-        let all = self.service.sources().current(caller).await?.value;
+        let all = self.service.sources().current(self.caller).await?.value;
         let name = SourceSettings::check_name(name).map_err(|why| invalid("name", why))?;
         let source = all.into_iter().find(|source| source.settings.name == name);
         Ok((name, source))
@@ -200,7 +187,7 @@ impl Frontend {
     /// Validates LDAP settings. Returns them with the encrypted bind password in `secret`, and also
     /// that password in clear text, for testing the source.
     fn checked_ldap(
-        &self,
+        self,
         requested: proto::LdapSourceSettings,
         request: &SetSourceRequest,
         stored: Option<LdapSource>,
@@ -246,7 +233,7 @@ impl Frontend {
         Ok((source, secret))
     }
 
-    fn source_message(&self, source: SyncSource) -> proto::Source {
+    fn source_message(self, source: SyncSource) -> proto::Source {
         let ldap = source.settings.ldap.as_ref();
         let secret = ldap.and_then(|ldap| self.service.sso().site_secret(&ldap.secret));
         let minutes = source.settings.every_minutes;
@@ -257,7 +244,7 @@ impl Frontend {
             }),
             interval_minutes: source.settings.interval_minutes(),
             last_success_time: source.last_success.map(timestamp),
-            overdue: source.is_overdue(self.clock.now()),
+            overdue: source.is_overdue(self.frontend.clock.now()),
             last_run: source.last_run.map(run_message),
             preview: source.preview.map(run_message),
             pending_request: source.request.map_or(0, |request| request.revision.0),

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use quorid_languages::Language;
 use quorid_outbound::email::{Email, EmailError};
-use quorid_service::{Caller, ServiceError};
+use quorid_service::ServiceError;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::Frontend;
+use crate::call::Call;
 
 /// Time limit for a test email. It is shorter than a client's default deadline, so that the reason
 /// reaches the admin.
@@ -32,20 +32,23 @@ pub enum TestEmailError {
     Send(#[from] EmailError),
 }
 
-impl Frontend {
+impl Call<'_> {
     /// Sends one email for an admin, without a retry. The inner error says why the SMTP server has
     /// not accepted it.
     pub async fn send_test_email(
-        &self,
-        caller: &Caller,
+        self,
         to: &str,
     ) -> Result<Result<(), TestEmailError>, ServiceError> {
         self.service
             .cluster()
-            .authorize_test_email(caller, to)
+            .authorize_test_email(self.caller, to)
             .await?;
-        if caller.dry_run {
-            return Ok(self.email().map(drop).ok_or(TestEmailError::NotConfigured));
+        if self.caller.dry_run {
+            return Ok(self
+                .frontend
+                .email()
+                .map(drop)
+                .ok_or(TestEmailError::NotConfigured));
         }
         let sent = self.deliver_test_email(to).await;
         match &sent {
@@ -61,15 +64,15 @@ impl Frontend {
         Ok(sent)
     }
 
-    async fn deliver_test_email(&self, to: &str) -> Result<(), TestEmailError> {
-        let email_client = self.email().ok_or(TestEmailError::NotConfigured)?;
-        let brand = email_client.brand(&self.service);
+    async fn deliver_test_email(self, to: &str) -> Result<(), TestEmailError> {
+        let email_client = self.frontend.email().ok_or(TestEmailError::NotConfigured)?;
+        let brand = email_client.brand(&self.frontend.service);
         let email = Email::new(
             Language::ENGLISH,
             &format!("Test email from {}", brand.name),
         )
         .paragraph("An admin requested this test. Your email settings work.")
-        .fact("Sent by server", &self.name.to_string());
+        .fact("Sent by server", &self.frontend.name.to_string());
         match timeout(SENT_WITHIN, email_client.send(to, &brand, &email)).await {
             Ok(sent) => Ok(sent?),
             Err(_) => Err(TestEmailError::Timeout),
