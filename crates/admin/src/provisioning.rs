@@ -7,7 +7,6 @@ mod calls;
 mod offboarding_calls;
 mod options;
 mod target_calls;
-mod test_delivery;
 
 use quorid_api::{
     AccountName, AttributeEdit, Client, Error as ApiError, Read, Reason, Receiver,

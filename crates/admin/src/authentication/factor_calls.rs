@@ -3,7 +3,9 @@
 use quorid_api::proto::{
     ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse,
 };
+use quorid_service::ServiceError;
 
+use super::factor_reset::FactorResetEmailOutcome;
 use crate::{
     call::{Call, CallResult},
     convert,
@@ -29,10 +31,18 @@ impl Call<'_> {
     ) -> CallResult<ResetFactorsResponse> {
         let account = convert::account_name(&request.account)?;
         let id = convert::request_id(&request.request_id)?;
-        let (reset, email) = if request.reinvite {
-            self.reset_mfa_to_reinvite(account, id).await?
+        let factors = self.service.factors();
+        let reset = factors.reset(self.caller, account, id).await?;
+        let accounts = self.service.accounts();
+        let awaits_invitation = request.reinvite
+            && accounts
+                .awaits_reinvitation(&reset.value.account)
+                .map_err(ServiceError::from)?;
+        // If a domain change has left the user without credentials, the invitation will explain it.
+        let email = if awaits_invitation {
+            FactorResetEmailOutcome::NotNeeded
         } else {
-            self.reset_mfa(account, id).await?
+            self.notify_owner(&reset.value).await
         };
         Ok(reset.map(|reset| convert::factor_reset(reset, email)))
     }

@@ -1,7 +1,7 @@
 //! Reset of an account's second factors, with an email to its owner. The web console and the API
 //! share it.
 
-use quorid_directory::{ObjectSelector, RequestId};
+use quorid_directory::ObjectSelector;
 use quorid_outbound::email::{Email, EmailError};
 use quorid_service::{AtRevision, SecondFactorReset, ServiceError};
 use tracing::{info, warn};
@@ -35,34 +35,14 @@ impl Call<'_> {
     pub async fn reset_mfa(
         self,
         account: ObjectSelector,
-        request: Option<RequestId>,
     ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
         let factors = self.service.factors();
-        let reset = factors.reset(self.caller, account, request).await?;
+        let reset = factors.reset(self.caller, account, None).await?;
         let outcome = self.notify_owner(&reset.value).await;
         Ok((reset, outcome))
     }
 
-    /// Like [`Self::reset_mfa`], for a user who is about to be invited again. If a change of
-    /// the cluster's domain invalidated their passkeys and left them without credentials, they get
-    /// no reset email, because the invitation will explain it.
-    pub(super) async fn reset_mfa_to_reinvite(
-        self,
-        account: ObjectSelector,
-        request: Option<RequestId>,
-    ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
-        let factors = self.service.factors();
-        let reset = factors.reset(self.caller, account, request).await?;
-        let accounts = self.service.accounts();
-        let outcome = if accounts.awaits_reinvitation(&reset.value.account)? {
-            FactorResetEmailOutcome::NotNeeded
-        } else {
-            self.notify_owner(&reset.value).await
-        };
-        Ok((reset, outcome))
-    }
-
-    async fn notify_owner(self, reset: &SecondFactorReset) -> FactorResetEmailOutcome {
+    pub(super) async fn notify_owner(self, reset: &SecondFactorReset) -> FactorResetEmailOutcome {
         if !reset.had_factors || self.caller.dry_run {
             return FactorResetEmailOutcome::NotNeeded;
         }

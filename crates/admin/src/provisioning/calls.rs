@@ -12,6 +12,7 @@ use quorid_directory::{
     SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME,
     provisioning::{Control, Features, Protocol},
 };
+use quorid_outbound::provisioning::Findings;
 use quorid_service::{
     AtRevision,
     provisioning::{FailedItem, Intention, Status},
@@ -86,6 +87,7 @@ impl Call<'_> {
             .map(target))
     }
 
+    /// Sends test requests to a target, without a retry.
     pub(crate) async fn test_receiver(
         self,
         request: TestReceiverRequest,
@@ -93,7 +95,15 @@ impl Call<'_> {
         self.target(&request.app, &request.protocol).await?;
         let app = convert::account_name(&request.app)?;
         let protocol = protocol(&request.protocol)?;
-        let sent = self.test_target(&app, protocol).await?;
+        let deliveries = self.service.deliveries();
+        let target = deliveries.test_target(self.caller, &app, protocol).await?;
+        let sent = if self.caller.dry_run {
+            Ok(Findings::default())
+        } else {
+            let frontend = self.frontend;
+            quorid_outbound::provisioning::test(&frontend.service, &frontend.http_client, target)
+                .await
+        };
         let value = match sent {
             Ok(findings) => TestReceiverResponse {
                 error: String::new(),

@@ -10,6 +10,7 @@ use quorid_api::{
         UpdateSourceRequest,
     },
 };
+use quorid_directory::{SourceRun, SourceStep};
 use quorid_service::{AtRevision, SsoUpdateError};
 
 use crate::{
@@ -19,10 +20,23 @@ use crate::{
     status::CallError,
 };
 
+/// Maximum number of users without a stored password that a response names.
+const UNSTORED_MAX: usize = 10_000;
+
 impl Call<'_> {
     pub(crate) async fn list_sources(self, request: ListSourcesRequest) -> CallResult<SourceList> {
         let name = &request.unstored_of;
-        Ok(self.sources_with_unstored(name).await?)
+        let mut list = self.sources().await?;
+        if !name.is_empty() {
+            let sources = self.service.sources();
+            let mut names = sources
+                .users_without_stored_password(self.caller, name)
+                .await?;
+            list.value.unstored_count = names.len() as u64;
+            names.truncate(UNSTORED_MAX);
+            list.value.unstored_users = names;
+        }
+        Ok(list)
     }
 
     pub(crate) async fn set_source(self, request: SetSourceRequest) -> CallResult<SourceList> {
@@ -44,7 +58,24 @@ impl Call<'_> {
         self,
         request: RecordFileSyncRequest,
     ) -> CallResult<SourceList> {
-        Ok(self.store_file_sync(request).await?)
+        let (name, _) = self.find_source(&request.name).await?;
+        let run = request.run.unwrap_or_default();
+        let run = SourceRun {
+            is_dry_run: run.dry_run,
+            error: run.error,
+            summary: run.summary,
+            losses: run.losses,
+            rejected: run.rejected,
+            details: run.details,
+            ..SourceRun::default()
+        };
+        let step = SourceStep::Record {
+            name,
+            is_file: true,
+            run: run.shortened(),
+        };
+        self.service.sources().change(self.caller, step).await?;
+        Ok(self.sources().await?)
     }
 
     pub(crate) async fn get_source(self, request: GetSourceRequest) -> CallResult<Source> {
@@ -125,7 +156,9 @@ impl Call<'_> {
         request: ListUnstoredPasswordsRequest,
     ) -> CallResult<ListUnstoredPasswordsResponse> {
         let source = self.source(&request.name).await?.value;
-        let list = self.sources_with_unstored(name_of(&source));
+        let list = self.list_sources(ListSourcesRequest {
+            unstored_of: name_of(&source).to_owned(),
+        });
         Ok(list.await?.map(|list| ListUnstoredPasswordsResponse {
             count: list.unstored_count,
             usernames: list.unstored_users,

@@ -3,23 +3,18 @@
 //! A *source* is an HR file or an LDAP server that users are synced from. An LDAP source can also
 //! check the passwords of users for whom the directory stores none.
 
-use quorid_api::proto::{
-    self, RecordFileSyncRequest, SetSourceRequest, SourceList, SyncSourceRequest,
-};
+use quorid_api::proto::{self, SetSourceRequest, SourceList, SyncSourceRequest};
 use quorid_directory::{
-    LdapSource, Revision, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource, Time,
+    LdapSource, Revision, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,
 };
 use quorid_frontend::invalid;
 use quorid_service::{AtRevision, ServiceError, SsoUpdateError, secret_fingerprint};
 use zeroize::Zeroizing;
 
-use crate::{call::Call, site::stored::hide_fingerprint};
+use crate::{call::Call, convert::timestamp, site::stored::hide_fingerprint};
 
 /// Maximum number of servers of one source. A login may wait for each of them.
 const URLS_MAX: usize = 4;
-
-/// Maximum number of users without a stored password that a response names.
-const UNSTORED_MAX: usize = 10_000;
 
 /// The sources after a change.
 type SourceListResult = Result<AtRevision<SourceList>, SsoUpdateError>;
@@ -40,25 +35,6 @@ impl Call<'_> {
             sources: all.into_iter().map(to_message).collect(),
             ..SourceList::default()
         }))
-    }
-
-    /// Like [`Self::sources`]. Unless `name` is empty, also lists the users of the source `name`
-    /// who have no stored password.
-    pub(super) async fn sources_with_unstored(
-        self,
-        name: &str,
-    ) -> Result<AtRevision<SourceList>, ServiceError> {
-        let mut list = self.sources().await?;
-        if !name.is_empty() {
-            let sources = self.service.sources();
-            let mut names = sources
-                .users_without_stored_password(self.caller, name)
-                .await?;
-            list.value.unstored_count = names.len() as u64;
-            names.truncate(UNSTORED_MAX);
-            list.value.unstored_users = names;
-        }
-        Ok(list)
     }
 
     /// Validates and stores the settings of a source. This server first tests an LDAP source,
@@ -149,31 +125,12 @@ impl Call<'_> {
         }))
     }
 
-    /// Stores the result of syncing a file.
-    pub(super) async fn store_file_sync(self, request: RecordFileSyncRequest) -> SourceListResult {
-        let (name, _) = self.find_source(&request.name).await?;
-        let run = request.run.unwrap_or_default();
-        let run = SourceRun {
-            is_dry_run: run.dry_run,
-            error: run.error,
-            summary: run.summary,
-            losses: run.losses,
-            rejected: run.rejected,
-            details: run.details,
-            ..SourceRun::default()
-        };
-        let step = SourceStep::Record {
-            name,
-            is_file: true,
-            run: run.shortened(),
-        };
-        self.service.sources().change(self.caller, step).await?;
-        Ok(self.sources().await?)
-    }
-
     /// Authorizes the caller, and returns the normalized `name` and the source with that name, if
     /// any.
-    async fn find_source(self, name: &str) -> Result<(String, Option<SyncSource>), SsoUpdateError> {
+    pub(super) async fn find_source(
+        self,
+        name: &str,
+    ) -> Result<(String, Option<SyncSource>), SsoUpdateError> {
         let permissions = self.service.permissions();
         permissions
             .authorize_admin(self.caller, "changing a source")
@@ -286,8 +243,4 @@ fn run_message(run: SourceRun) -> proto::SourceRun {
         rejected: run.rejected,
         details: run.details,
     }
-}
-
-fn timestamp(time: Time) -> prost_types::Timestamp {
-    (std::time::UNIX_EPOCH + std::time::Duration::from_millis(time.0)).into()
 }

@@ -32,8 +32,7 @@ pub(crate) fn section(language: Language, account: &DirectoryObject) -> PageSect
 }
 
 pub(crate) async fn reset(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let reset = visit.call().reset_mfa(selector.clone(), None);
-    let (reset, email) = reset.await?;
+    let (reset, email) = visit.call().reset_mfa(selector.clone()).await?;
     let reset = reset.value;
     let language = visit.language;
     let text = match email {
