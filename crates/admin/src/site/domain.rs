@@ -1,6 +1,8 @@
 //! Finds the users whom a domain change locks out, and restores their access. A passkey works only
 //! on the host where it was registered, and an invitation links to the host that sent it.
 
+use std::mem;
+
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
     Account, AccountName, Client, Code, INVITATIONS_MAX, PasswordChange, Read, UpdateAccount,
@@ -41,6 +43,30 @@ pub struct LockedOutUser {
     pub login_name: String,
     has_password: bool,
     has_email: bool,
+}
+
+/// The result of inviting one user again.
+#[derive(Debug)]
+pub struct Reinvitation {
+    /// The user's username.
+    pub login_name: String,
+    /// The error says why the user got no invitation.
+    pub sent: Result<(), String>,
+}
+
+impl From<InvitationResult> for Reinvitation {
+    fn from(result: InvitationResult) -> Self {
+        // `skipped` has the reason why the server left the account out, if it did.
+        let sent = if result.skipped.is_empty() {
+            Ok(())
+        } else {
+            Err(result.message)
+        };
+        Self {
+            login_name: result.login_name,
+            sent,
+        }
+    }
 }
 
 impl StrandedUsers {
@@ -143,13 +169,46 @@ impl StrandedUsers {
     }
 
     /// Sends the pending invitations again, with the current host. Returns a result for each.
-    pub async fn resend_invitations(&self, client: &Client) -> Result<Vec<InvitationResult>> {
+    pub async fn resend_invitations(&self, client: &Client) -> Result<Vec<Reinvitation>> {
         let mut results = Vec::new();
         for batch in self.invitations.chunks(INVITATIONS_MAX) {
             let ids = batch.iter().map(|invitation| &invitation.account_id);
             let accounts: Vec<_> = ids.map(|id| AccountName::meant_by(id)).collect();
             results.extend(client.send_invitations(&accounts, RESEND, None).await?);
         }
+        Ok(results.into_iter().map(Reinvitation::from).collect())
+    }
+
+    /// Reinvites up to `limit` locked-out users. Those who were not tried remain in `locked_out`.
+    /// `caller` is the id of the account that `client` acts as, if any.
+    pub async fn reinvite(
+        &mut self,
+        limit: usize,
+        caller: Option<&str>,
+        client: &Client,
+    ) -> Result<Vec<Reinvitation>> {
+        let mut results = Vec::new();
+        let mut invited = 0;
+        let mut remaining = mem::take(&mut self.locked_out).into_iter();
+        while invited < limit
+            && let Some(user) = remaining.next()
+        {
+            // The reset would revoke the caller's credential before the invitation is sent.
+            let sent = if caller == Some(user.id.as_str()) {
+                Err("another admin must reinvite this user".to_owned())
+            } else {
+                let sent = Box::pin(user.invite_again(client)).await?;
+                sent.map_err(|why| why.to_string())
+            };
+            if sent.is_ok() {
+                invited += 1;
+            }
+            results.push(Reinvitation {
+                login_name: user.login_name,
+                sent,
+            });
+        }
+        self.locked_out = remaining.collect();
         Ok(results)
     }
 

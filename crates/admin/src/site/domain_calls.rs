@@ -64,44 +64,24 @@ impl Call<'_> {
             .authorize_admin(self.caller, "reinviting users")
             .await?
             .actor();
-        let stranded = self.stranded_users().await?;
+        let caller = if let ChangeAuthor::Account(id) = admin {
+            Some(id.to_string())
+        } else {
+            None
+        };
+        let mut stranded = self.stranded_users().await?;
         let client = self.client();
-        let mut users = Vec::new();
-        for resent in stranded.resend_invitations(&client).await? {
-            users.push(Reinvitation {
-                login_name: resent.login_name,
-                error: if resent.skipped.is_empty() {
-                    String::new()
-                } else {
-                    resent.message
-                },
-            });
-        }
-        let mut invited = 0;
-        let mut remaining = stranded.locked_out.into_iter();
-        while invited < REINVITED_MAX
-            && let Some(user) = remaining.next()
-        {
-            let is_caller = user
-                .id
-                .parse()
-                .is_ok_and(|id| admin == ChangeAuthor::Account(id));
-            // The reset would revoke the caller's credential before the invitation is sent.
-            let error = if is_caller {
-                "another admin must reinvite this user".to_owned()
-            } else if let Err(why) = Box::pin(user.invite_again(&client)).await? {
-                why.to_string()
-            } else {
-                invited += 1;
-                String::new()
-            };
-            users.push(Reinvitation {
-                login_name: user.login_name,
-                error,
-            });
-        }
-        let remaining = remaining.len() as u64;
-        self.at_current_revision(ReinviteResponse { users, remaining })
+        let mut results = stranded.resend_invitations(&client).await?;
+        let reinvited = stranded.reinvite(REINVITED_MAX, caller.as_deref(), &client);
+        results.extend(reinvited.await?);
+        let users = results.into_iter().map(|result| Reinvitation {
+            login_name: result.login_name,
+            error: result.sent.err().unwrap_or_default(),
+        });
+        self.at_current_revision(ReinviteResponse {
+            users: users.collect(),
+            remaining: stranded.locked_out.len() as u64,
+        })
     }
 
     /// Finds the stranded users at the current issuer, for an admin.

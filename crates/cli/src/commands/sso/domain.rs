@@ -149,13 +149,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         report(&user.login_name, invited.map_err(|why| why.to_string()))?;
     }
     for resent in stranded.resend_invitations(&context.client).await? {
-        // `skipped` is the reason why the invitation was not resent, if any.
-        let invited = if resent.skipped.is_empty() {
-            Ok(())
-        } else {
-            Err(resent.message)
-        };
-        report(&resent.login_name, invited)?;
+        report(&resent.login_name, resent.sent)?;
     }
     if failed_count > 0 {
         let why = format!("{failed_count} could not be invited");

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use http::Request;
-use quorid_admin::site::domain::StrandedUsers;
+use quorid_admin::site::domain::{Reinvitation, StrandedUsers};
 use quorid_api::{ChangeSsoRequest, Client};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::{InvalidOidcIssuerUrl, OidcIssuerUrl};
@@ -173,45 +173,36 @@ async fn probe(visit: &Visit, current: &str, url: &str) -> Result<(), ProbeError
 
 /// Resends the invitations that link to a previous domain, and re-invites locked-out users.
 async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_admin::Result<Page> {
-    let stranded = StrandedUsers::find(current, client).await?;
-    let mut warnings = Vec::new();
-    let mut resent = 0;
-    for result in stranded.resend_invitations(client).await? {
-        if result.skipped.is_empty() {
-            resent += 1;
-        } else {
-            warnings.push(format!(
-                "`{}` was not invited: {}",
-                result.login_name, result.message
-            ));
-        }
-    }
-    let mut users = stranded.locked_out;
+    let mut stranded = StrandedUsers::find(current, client).await?;
+    let resent = stranded.resend_invitations(client).await?;
+    let mut warnings: Vec<_> = resent.iter().filter_map(not_invited).collect();
     // Inviting a user again resets their login methods, which would end the visitor's own session.
     let own_id = visit.visitor.account.id.to_string();
-    for visitor in users.extract_if(.., |user| user.id == own_id) {
+    for visitor in stranded.locked_out.extract_if(.., |user| user.id == own_id) {
         warnings.push(format!(
             "for yourself, run: quorid mfa reset {} --link",
             visitor.login_name
         ));
     }
-    let mut invited = 0;
-    let mut remaining = users.into_iter();
-    while invited < INVITATIONS_MAX
-        && let Some(user) = remaining.next()
-    {
-        match user.invite_again(client).await? {
-            Ok(()) => invited += 1,
-            Err(why) => warnings.push(format!("`{}` was not invited: {why}", user.login_name)),
-        }
-    }
-    if remaining.len() > 0 {
+    let reinvited = stranded
+        .reinvite(INVITATIONS_MAX, Some(own_id.as_str()), client)
+        .await?;
+    warnings.extend(reinvited.iter().filter_map(not_invited));
+    if !stranded.locked_out.is_empty() {
         warnings.push(format!(
             "{} more users have not been invited yet: go back and repeat this step, or run quorid sso reinvite",
-            remaining.len()
+            stranded.locked_out.len()
         ));
     }
+    let results = resent.iter().chain(&reinvited);
+    let invited = results.filter(|user| user.sent.is_ok()).count();
     Ok(base_page()
-        .with_success(&format!("Invitations being sent: {}.", invited + resent))
+        .with_success(&format!("Invitations being sent: {invited}."))
         .with_warnings(&warnings))
+}
+
+/// Returns the warning for a user who got no invitation.
+fn not_invited(user: &Reinvitation) -> Option<String> {
+    let why = user.sent.as_ref().err()?;
+    Some(format!("`{}` was not invited: {why}", user.login_name))
 }
