@@ -1,4 +1,4 @@
-//! Adds a provisioning target to an app.
+//! Adds and removes the provisioning targets of an app.
 //!
 //! A *target* is a SCIM server or a webhook endpoint to which changes are sent. The API calls it a
 //! `Receiver`.
@@ -13,7 +13,9 @@ use quorid_api::{
     proto::{TestReceiverResponse, control_receiver_request::Control},
 };
 use quorid_directory::{AttributeSyntax, provisioning::Protocol};
-use quorid_service::provisioning::{State, check_secret, normalize_header};
+use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
+use quorid_service::provisioning::{State, check_secret, normalize_header, webhook_secret};
+use zeroize::Zeroizing;
 
 pub use self::options::ScimOptions;
 use crate::{
@@ -166,6 +168,29 @@ impl TargetSpec {
         }
         Ok(warnings)
     }
+}
+
+/// Removes these targets from their app in one change, and returns the app's name.
+pub async fn remove(app: AccountName, targets: &[Receiver], client: &Client) -> Result<String> {
+    let names = Names::read(client, Read::Stale).await?;
+    let mut edits = Vec::new();
+    for target in targets {
+        if let Some(protocol) = Protocol::parse(&target.protocol) {
+            // A target exists as long as its app has its URL.
+            let attribute = names.by_number(protocol.url_attribute());
+            edits.push(AttributeEdit::clear(attribute));
+        }
+    }
+    let updated = client.update_account(account_update(app, edits)).await?;
+    Ok(updated.login_name)
+}
+
+/// Generates a secret for signing webhooks.
+#[must_use]
+pub fn generate_webhook_secret() -> Zeroizing<String> {
+    let mut key = Zeroizing::new([0; 32]);
+    ThreadRandom.fill(key.as_mut_slice());
+    webhook_secret(&key)
 }
 
 /// Formats the findings of a successful target test for the admin.

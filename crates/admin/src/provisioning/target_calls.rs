@@ -5,22 +5,18 @@ use quorid_api::{
     proto::{self, TargetWithSecret, UpdateTargetRequest, control_receiver_request::Control},
 };
 use quorid_directory::provisioning::Protocol;
-use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::{
     AtRevision,
-    provisioning::{State, check_secret, normalize_header, webhook_secret},
+    provisioning::{State, check_secret, normalize_header},
     secret_fingerprint,
 };
 use zeroize::Zeroizing;
 
-use super::{ScimOptions, TargetSpec, calls::protocol};
+use super::{ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, remove};
 use crate::{
     Error, ErrorKind,
     call::{Call, CallResult},
-    model::{
-        names::Names,
-        requests::{account_update, replace_or_clear},
-    },
+    model::{names::Names, requests::account_update},
     patch,
     status::CallError,
 };
@@ -115,14 +111,8 @@ impl Call<'_> {
 
     pub(crate) async fn delete_target(self, request: proto::DeleteTargetRequest) -> CallResult<()> {
         let target = self.target(&request.app, &request.protocol).await?.value;
-        let client = self.client();
-        let names = Names::read(&client, Read::Stale).await?;
-        // A target exists as long as its app has its URL.
-        let url = names.by_number(protocol(&target.protocol)?.url_attribute());
-        let edits = vec![replace_or_clear(url, Vec::new())];
-        client
-            .update_account(account_update(AccountName::meant_by(&target.app), edits))
-            .await?;
+        let app = AccountName::meant_by(&target.app);
+        remove(app, &[target], &self.client()).await?;
         self.at_current_revision(())
     }
 
@@ -273,9 +263,7 @@ impl Secret {
     fn new(protocol: Protocol, given: String) -> Self {
         let is_generated = protocol == Protocol::Webhook && given.is_empty();
         let text = if is_generated {
-            let mut key = Zeroizing::new([0; 32]);
-            ThreadRandom.fill(key.as_mut_slice());
-            webhook_secret(&key)
+            generate_webhook_secret()
         } else {
             Zeroizing::new(given)
         };

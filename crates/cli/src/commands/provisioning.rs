@@ -9,11 +9,8 @@ mod show;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_admin::{model::names::Names, provisioning::describe_findings};
-use quorid_api::{
-    AccountName, AttributeEdit, Read, Receiver, UpdateAccount,
-    proto::control_receiver_request::Control,
-};
+use quorid_admin::provisioning::{self, describe_findings};
+use quorid_api::{AccountName, Receiver, proto::control_receiver_request::Control};
 use quorid_directory::provisioning::Protocol;
 
 pub(crate) use self::receipt::Checklist;
@@ -302,15 +299,6 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
 
 async fn remove(selection: Selection, context: &Context) -> CommandResult {
     let targets = selection.targets(context).await?;
-    let names = Names::read(&context.client, Read::Stale).await?;
-    let mut change = UpdateAccount::of(selection.app.name());
-    for target in &targets {
-        if let Some(protocol) = Protocol::parse(&target.protocol) {
-            // A target is removed by clearing its URL in the app's service account.
-            let attribute = names.by_number(protocol.url_attribute());
-            change.edits.push(AttributeEdit::clear(attribute));
-        }
-    }
-    let app = context.client.update_account(change).await?.login_name;
+    let app = provisioning::remove(selection.app.name(), &targets, &context.client).await?;
     context.report("removed", &app, format!("stopped provisioning to {app}"))
 }

@@ -3,11 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use quorid_admin::provisioning::{ScimOptions, TargetSpec};
+use quorid_admin::provisioning::{ScimOptions, TargetSpec, generate_webhook_secret};
 use quorid_api::{Receiver, proto::control_receiver_request::Control};
 use quorid_directory::provisioning::Protocol;
-use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
-use quorid_service::provisioning::{check_secret, normalize_header, webhook_secret};
+use quorid_service::provisioning::{check_secret, normalize_header};
 use serde_json::json;
 
 use super::{AppArgs, Selection, show};
@@ -79,11 +78,7 @@ impl Secret {
                 return Err(CommandFailure::usage("the app's SCIM token is missing")
                     .hint("--secret-file FILE"));
             }
-            (None, Protocol::Webhook) => {
-                let mut key = [0; 32];
-                ThreadRandom.fill(&mut key);
-                webhook_secret(&key).to_string()
-            }
+            (None, Protocol::Webhook) => generate_webhook_secret().to_string(),
         };
         check_secret(protocol, &text).map_err(|why| CommandFailure::usage(why.to_string()))?;
         Ok(Self {
