@@ -2,7 +2,7 @@
 
 mod calls;
 
-use quorid_api::{Client, Provider, ProviderSettings};
+use quorid_api::{AccountName, Client, DeleteAccount, Provider, ProviderSettings};
 use quorid_service::providers::Settings;
 
 use crate::{Error, ErrorKind, Result};
@@ -17,6 +17,13 @@ pub async fn find(name: &str, client: &Client) -> Result<Provider> {
         )
         .hint("quorid provider list")),
     }
+}
+
+/// Deletes a provider, which is stored as a service account.
+pub async fn delete(provider: &Provider, client: &Client) -> Result {
+    let deletion = DeleteAccount::of(AccountName::meant_by(&provider.id));
+    client.delete_account(deletion).await?;
+    Ok(())
 }
 
 /// Converts the settings of a provider to their message.

@@ -1,7 +1,7 @@
 //! gRPC service `quorid.v1.Providers`: identity providers, and users' links to them.
 
 use quorid_api::{
-    AccountName, DeleteAccount, Reason, proto,
+    Reason, proto,
     proto::{
         CreateProviderRequest, DeleteProviderRequest, GetProviderRequest, ListProviderLinksRequest,
         ListProviderLinksResponse, ListProvidersRequest, ListProvidersResponse,
@@ -16,7 +16,7 @@ use quorid_service::{
 };
 use zeroize::Zeroizing;
 
-use super::provider_settings;
+use super::{delete, provider_settings};
 use crate::{
     ErrorKind,
     call::{Call, CallResult},
@@ -110,8 +110,7 @@ impl Call<'_> {
 
     pub(crate) async fn delete_provider(self, request: DeleteProviderRequest) -> CallResult<()> {
         let provider = self.provider(&request.name).await?.value;
-        let deletion = DeleteAccount::of(AccountName::meant_by(&provider.id));
-        self.client().delete_account(deletion).await?;
+        delete(&provider, &self.client()).await?;
         self.at_current_revision(())
     }
 

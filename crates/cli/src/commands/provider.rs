@@ -6,8 +6,8 @@ mod show;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_admin::providers::find;
-use quorid_api::{AccountName, DeleteAccount, Read};
+use quorid_admin::providers::{delete, find};
+use quorid_api::Read;
 use quorid_service::providers::{Preset, untestable_reason};
 use serde_json::json;
 
@@ -146,8 +146,7 @@ async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
 
 async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
     let provider = find(&name, &context.client).await?;
-    let removal = DeleteAccount::of(AccountName::meant_by(&provider.id));
-    context.client.delete_account(removal).await?;
+    delete(&provider, &context.client).await?;
     let name = escape(&name);
     if provider.links > 0 {
         context.out.warn(&format!(
