@@ -15,6 +15,8 @@ use quorid_service::{AtRevision, ReadConsistency};
 
 use super::{
     attribute::{ENABLING, TOKEN_FORMAT},
+    export::Exporter,
+    groups::AppGroups,
     message,
     plan::{Intent, Mode, Outcome, Plan, Request, changed_meanwhile, save},
     resource::Converter,
@@ -47,7 +49,8 @@ impl Call<'_> {
             })
             .await?
             .value;
-        let converter = Converter::new(&client).await?;
+        let exporter = Exporter::new(&client).await?;
+        let converter = Converter::new(&client, exporter).await?;
         let mut apps = Vec::new();
         for account in &page.accounts {
             if is_app(account, &names) {
@@ -61,7 +64,7 @@ impl Call<'_> {
     }
 
     pub(crate) async fn get_app(self, request: GetAppRequest) -> CallResult<App> {
-        let (_, app) = read(&request.name, &self.client()).await?;
+        let (_, app) = read(&request.name, self).await?;
         self.at_current_revision(app)
     }
 
@@ -82,7 +85,7 @@ impl Call<'_> {
     pub(crate) async fn update_app(self, request: UpdateAppRequest) -> CallResult<App> {
         let id = convert::request_id(&request.request_id)?;
         let earlier = self.service.sso().earlier_change(self.caller, id).await?;
-        let (account, stored) = read(&request.name, &self.client()).await?;
+        let (account, stored) = read(&request.name, self).await?;
         // A retry has the etag from before its own change.
         let etag = match earlier {
             Some(_) => None,
@@ -114,7 +117,7 @@ impl Call<'_> {
             }
             return self.at_current_revision(());
         }
-        let (account, stored) = read(&request.name, &client).await?;
+        let (account, stored) = read(&request.name, self).await?;
         let name = account_name(&account);
         if request.dry_run {
             client = client.dry_run();
@@ -201,15 +204,14 @@ impl Call<'_> {
         id: Option<RequestId>,
         earlier: Option<AtRevision<ObjectChangeSummary>>,
     ) -> CallResult<App> {
-        let client = self.client();
         let spec = request.spec.clone();
         let app = match earlier {
-            Some(earlier) => answer_retry(spec, &earlier.value, pasted, &client).await?,
-            None => match execute(request, pasted, &client).await {
+            Some(earlier) => answer_retry(spec, &earlier.value, pasted, self).await?,
+            None => match execute(request, pasted, self).await {
                 Ok(app) => app,
                 Err(failure) => match self.service.sso().earlier_change(self.caller, id).await {
-                    Ok(Some(other)) => answer_retry(spec, &other.value, pasted, &client).await?,
-                    Ok(None) | Err(_) => return Err(CallError::from(failure)),
+                    Ok(Some(other)) => answer_retry(spec, &other.value, pasted, self).await?,
+                    Ok(None) | Err(_) => return Err(failure),
                 },
             },
         };
@@ -217,9 +219,10 @@ impl Call<'_> {
     }
 }
 
-async fn execute(request: Request, pasted: &Pasted, client: &Client) -> Result<App> {
+async fn execute(request: Request, pasted: &Pasted, call: Call<'_>) -> Result<App, CallError> {
+    let client = call.client();
     let dry_run = request.dry_run;
-    let saved = save(request, client, pasted).await?;
+    let saved = save(request, &client, pasted).await?;
     let mut plan = describe(&saved.plan);
     let mut app = if dry_run {
         let draft = Draft::default();
@@ -227,9 +230,11 @@ async fn execute(request: Request, pasted: &Pasted, client: &Client) -> Result<A
         if !draft.is_too_large() {
             plan.access = Some(client.preview_access(&draft).await?);
         }
-        Converter::new(client).await?.planned(&saved).await?
+        let exporter = Exporter::new(&client).await?;
+        let converter = Converter::new(&client, exporter).await?;
+        converter.planned(&saved).await?
     } else {
-        read(&saved.account.id, client).await?.1
+        read(&saved.account.id, call).await?.1
     };
     app.plan = Some(plan);
     Ok(app)
@@ -240,20 +245,21 @@ async fn answer_retry(
     spec: CheckedSpec,
     change: &ObjectChangeSummary,
     pasted: &Pasted,
-    client: &Client,
-) -> Result<App> {
+    call: Call<'_>,
+) -> Result<App, CallError> {
     if change.change_kind != ObjectChangeKind::Changed {
-        return Err(reused());
+        return Err(reused().into());
     }
-    let (account, app) = read(&change.id.to_string(), client).await?;
+    let (account, app) = read(&change.id.to_string(), call).await?;
     if app.name != spec.name {
-        return Err(reused());
+        return Err(reused().into());
     }
     // If the app is as that request has left it, the same request has nothing left to do.
     if account.etag == change.version.etag() {
         let request = Request::new(spec, Intent::Modify(Mode::Replace), true);
-        if save(request, client, pasted).await?.plan.outcome() != Outcome::Unchanged {
-            return Err(reused());
+        let client = call.client();
+        if save(request, &client, pasted).await?.plan.outcome() != Outcome::Unchanged {
+            return Err(reused().into());
         }
     }
     Ok(app)
@@ -294,10 +300,23 @@ fn check_etag(expected: &str, app: &App, account: Account) -> Result<Option<Stri
 }
 
 /// Reads an app by its name or ID.
-async fn read(name: &str, client: &Client) -> Result<(Account, App)> {
-    let account = find(name, client).await?;
-    let app = Converter::new(client).await?.stored(&account).await?;
+async fn read(name: &str, call: Call<'_>) -> Result<(Account, App), CallError> {
+    let client = call.client();
+    let account = find(name, &client).await?;
+    let exporter = Exporter::with_groups(read_groups(&account, call).await?);
+    let converter = Converter::new(&client, exporter).await?;
+    let app = converter.stored(&account).await?;
     Ok((account, app))
+}
+
+async fn read_groups(app: &Account, call: Call<'_>) -> Result<AppGroups, CallError> {
+    // This call may have changed the groups since it was authenticated.
+    let caller = call.caller.clone().after_request();
+    let objects = call.service.objects();
+    let reader = objects
+        .reader(&caller, ReadConsistency::Linearizable)
+        .await?;
+    Ok(AppGroups::search(app, &reader).await?)
 }
 
 async fn find(name: &str, client: &Client) -> Result<Account> {

@@ -34,7 +34,12 @@ pub(crate) struct Exporter {
 impl Exporter {
     pub(crate) async fn new(client: &Client) -> Result<Self> {
         let access = AppGroups::read(client, Read::Linearizable).await?;
-        Ok(Self { access })
+        Ok(Self::with_groups(access))
+    }
+
+    /// An exporter for the apps whose groups are all in `access`.
+    pub(super) fn with_groups(access: AppGroups) -> Self {
+        Self { access }
     }
 
     /// The entry for a service, and whether the entry's `url` covers the attribute `app_address`.

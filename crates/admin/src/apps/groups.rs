@@ -10,8 +10,11 @@ use std::{
 };
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, Client, Group, Read};
-use quorid_directory::{access::OpenTo, app::App, grant_value};
+use quorid_api::{Account, Attribute, Client, Group, Read};
+use quorid_directory::{
+    AttributeValue, DirectoryObject, SearchFilter, access::OpenTo, app::App, grant_value,
+};
+use quorid_service::{Reader, ServiceError};
 use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
 
 use super::{
@@ -120,8 +123,8 @@ impl Grants {
 pub struct AppGroups(Vec<Group>);
 
 impl AppGroups {
-    /// Finds the groups with access to each app. Reads all groups, because the directory cannot
-    /// search groups by app.
+    /// Finds the groups with access to each app. Reads all groups, because the API cannot search
+    /// groups by app.
     pub async fn read(client: &Client, read: Read) -> Result<Self> {
         let names = Names::read(client, read).await?;
         let concerns_apps = |group: &Group| {
@@ -133,6 +136,18 @@ impl AppGroups {
             group
         });
         Ok(Self(groups.try_filter(concerns_apps).try_collect().await?))
+    }
+
+    /// Finds only the groups of one app, by indexes. They have the order that [`read`](Self::read)
+    /// gives them, on which the app's etag depends.
+    pub(super) async fn search(app: &Account, reader: &Reader) -> Result<Self, ServiceError> {
+        let id = AttributeValue::Text(app.id.clone());
+        let opens_app = SearchFilter::equal(quorid_directory::OPENS_APP, id);
+        let mut groups = reader.groups_by_name(opens_app).await?;
+        groups.extend(reader.groups_that_grant(&app.login_name).await?);
+        groups.sort_by_cached_key(|group| group.group_name().to_ascii_lowercase());
+        groups.dedup_by_key(|group| group.id);
+        Ok(Self(groups.iter().map(to_group).collect()))
     }
 
     /// Every group that has access to an app or grants something. A group can occur twice.
@@ -172,5 +187,24 @@ impl AppGroups {
                 })
                 .map(move |value| (group, value.as_str()))
         })
+    }
+}
+
+/// The parts of a stored group that concern apps, with the default names of attributes.
+fn to_group(group: &DirectoryObject) -> Group {
+    let attributes =
+        [quorid_directory::OPENS_APP, quorid_directory::GRANTS].map(|number| Attribute {
+            name: names::default_name(number).to_owned(),
+            values: group
+                .values(number)
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+        });
+    Group {
+        id: group.id.to_string(),
+        group_name: group.group_name().to_owned(),
+        attributes: attributes.into(),
+        ..Group::default()
     }
 }

@@ -34,12 +34,12 @@ pub(super) struct Converter<'a> {
 }
 
 impl<'a> Converter<'a> {
-    pub(super) async fn new(client: &'a Client) -> Result<Self> {
+    pub(super) async fn new(client: &'a Client, exporter: Exporter) -> Result<Self> {
         Ok(Self {
             client,
             names: Names::read(client, Read::Linearizable).await?,
             schema: schema::read(client, Read::Linearizable).await?,
-            exporter: Exporter::new(client).await?,
+            exporter,
         })
     }
 

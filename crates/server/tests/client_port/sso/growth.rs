@@ -33,8 +33,6 @@ const SEARCHES: [&str; 2] = ["/console/groups", "/scim/v2/Groups"];
 const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
 /// Shows up to 100 departures, and this test adds departures as it goes.
 const OFFBOARDINGS: &str = "/console/offboardings";
-/// Reads all groups to find those of the app, as `AppGroups::read` explains.
-const APP: &str = "/api/v1/apps/gitea";
 /// Reads below `/api/v1` that return one object, or one page of a list.
 const JSON_READS: [&str; 15] = [
     "/users?limit=10",
@@ -450,11 +448,7 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         }
     }
     let [small, mut large] = costs;
-    for route in SEARCHES
-        .into_iter()
-        .chain(REPORTS)
-        .chain([OFFBOARDINGS, APP])
-    {
+    for route in SEARCHES.into_iter().chain(REPORTS).chain([OFFBOARDINGS]) {
         large.0.remove(route).expect("a route");
     }
     assert!(
