@@ -17,6 +17,8 @@ pub struct Error {
     pub message: String,
     /// Next steps, in terms of the command line. The console leaves them out.
     pub hints: Vec<String>,
+    /// The key of the spec that is at fault, if it is known.
+    pub field: Option<&'static str>,
 }
 
 /// Class of an [`Error`].
@@ -57,6 +59,7 @@ impl Error {
             kind,
             message: message.into(),
             hints: Vec::new(),
+            field: None,
         }
     }
 
@@ -95,6 +98,12 @@ impl Error {
 
     pub(crate) fn hints(self, hints: impl IntoIterator<Item = impl Into<String>>) -> Self {
         hints.into_iter().fold(self, Self::hint)
+    }
+
+    /// Names the key of the spec that is at fault.
+    pub(crate) fn with_field(mut self, field: impl Into<Option<&'static str>>) -> Self {
+        self.field = field.into();
+        self
     }
 
     /// Prefixes the message with context, such as the location or the work that was already done.

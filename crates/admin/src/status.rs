@@ -318,7 +318,10 @@ impl From<Error> for CallError {
                 }
             },
         };
-        Self(info.status(error.message))
+        Self(
+            info.with_optional("field", error.field)
+                .status(error.message),
+        )
     }
 }
 

@@ -56,37 +56,51 @@ pub const GRANTS: &str = "grants";
 /// Any one of these attributes makes a service account usable as an app, an API or an M2M app.
 pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
+/// The attributes for which a spec has dedicated keys, with these keys. Flags have their own table.
+const KEYS: &[(&str, &str)] = &[
+    (ACCESS_TOKEN_LIFETIME, "access_token_lifetime"),
+    (API_ADDRESS, "api"),
+    (API_SCOPE, "scopes"),
+    (APP_NAME, "display_name"),
+    (CALLS_API, "calls"),
+    (CLAIM, "claims"),
+    (CLIENT_ALIAS, "client_ids"),
+    (CLIENT_FLOW, "flows"),
+    (CLIENT_KEYS_ADDRESS, "keys_url"),
+    (GROUP_FILTER, "group_filter"),
+    (ID_TOKEN_LIFETIME, "id_token_lifetime"),
+    (LOGOUT_NOTICE_ADDRESS, "logout_notice_address"),
+    (LOGOUT_URI, "logout_uris"),
+    (MAPPED_CLAIM, "mapped_claims"),
+    (OPEN_TO, "everybody"),
+    (REDIRECT_URI, "redirect_uris"),
+    (REFRESH_TOKEN_LIFETIME, "refresh_token_lifetime"),
+    (SAML_ATTRIBUTE, "saml_attributes"),
+    (SAML_ENTITY, "saml_entity"),
+    (SAML_KEY, "saml_key"),
+    (SAML_RELAY_STATE, "saml_relay_state"),
+    (SAML_SCOPE, "saml_scope"),
+    (SIGNING_ALGORITHM, "signing_algorithm"),
+    (STAFF_CLAIM, "staff_claims"),
+    (SUBJECT, "subject"),
+    (WORKLOAD, "workloads"),
+];
+
 /// The attributes for which a spec has dedicated keys, in alphabetical order.
 pub static KEYED_ATTRIBUTES: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
-    let mut names = vec![
-        ACCESS_TOKEN_LIFETIME,
-        API_ADDRESS,
-        API_SCOPE,
-        APP_NAME,
-        CALLS_API,
-        CLAIM,
-        CLIENT_ALIAS,
-        CLIENT_FLOW,
-        CLIENT_KEYS_ADDRESS,
-        GROUP_FILTER,
-        ID_TOKEN_LIFETIME,
-        LOGOUT_NOTICE_ADDRESS,
-        LOGOUT_URI,
-        MAPPED_CLAIM,
-        OPEN_TO,
-        REDIRECT_URI,
-        REFRESH_TOKEN_LIFETIME,
-        SAML_ATTRIBUTE,
-        SAML_ENTITY,
-        SAML_KEY,
-        SAML_RELAY_STATE,
-        SAML_SCOPE,
-        SIGNING_ALGORITHM,
-        STAFF_CLAIM,
-        SUBJECT,
-        WORKLOAD,
-    ];
-    names.extend(flags().map(|(option, _)| option.name()));
+    let mut names: Vec<_> = keys().map(|(name, _)| name).collect();
     names.sort_unstable();
     names
 });
+
+/// The key of a spec, and field of the message `App`, that sets an attribute.
+pub(super) fn spec_key(attribute: &str) -> Option<&'static str> {
+    // The table `attributes` can set these two as well, so they do not count as keyed.
+    let mut all = keys().chain([(APP_ADDRESS, "url"), (CLIENT_KEY, "keys")]);
+    all.find(|(name, _)| *name == attribute).map(|(_, key)| key)
+}
+
+fn keys() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let flag_keys = flags().map(|(option, flag)| (option.name(), flag.key));
+    KEYS.iter().copied().chain(flag_keys)
+}

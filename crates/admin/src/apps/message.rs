@@ -50,7 +50,7 @@ pub(super) fn patch_spec(
     pasted: &mut Pasted,
 ) -> Result<CheckedSpec> {
     if !patch.name.is_empty() && !patch.name.eq_ignore_ascii_case(&stored.name) {
-        return Err(Error::invalid("the name of an app cannot be changed"));
+        return Err(Error::invalid("the name of an app cannot be changed").with_field("name"));
     }
     let old = options(stored);
     let mut new = options(patch);
@@ -116,7 +116,7 @@ fn check(mut options: Options, pasted: &mut Pasted) -> Result<CheckedSpec> {
         Some(content) => options.insert("document_file".to_owned(), content),
         None if options.contains_key("document") => {
             let why = "`document` needs `document_content`, because servers do not fetch it";
-            return Err(Error::invalid(why));
+            return Err(Error::invalid(why).with_field("document_content"));
         }
         None => None,
     };

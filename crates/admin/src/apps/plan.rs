@@ -179,7 +179,9 @@ impl Plan {
             .is_some_and(|account| account.kind != SERVICE)
         {
             let why = format!("`{}` is a user account", spec.name);
-            return Err(Error::invalid(why).hint("another name for the app"));
+            return Err(Error::invalid(why)
+                .with_field("name")
+                .hint("another name for the app"));
         }
         // A new app is compared with an empty account.
         let account = &existing.clone().unwrap_or_default();
@@ -537,7 +539,9 @@ async fn check_saml_key(id: &str, client: &Client) -> Result {
         return Ok(());
     }
     let why = format!("there is no SAML key with the ID `{id}`");
-    Err(Error::invalid(why).hint("quorid sso show"))
+    Err(Error::invalid(why)
+        .with_field("saml_key")
+        .hint("quorid sso show"))
 }
 
 /// Sets `calls_api` to the ids of the called APIs. APIs that do not exist yet keep their names,
@@ -567,7 +571,7 @@ async fn resolve_calls(
             _ => {
                 let why = format!("there is no API `{name}`");
                 let failure = Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why);
-                return Err(failure.hint(
+                return Err(failure.with_field("calls").hint(
                     "quorid app create NAME --api URL --scope SCOPE=GROUP, to register an API",
                 ));
             }

@@ -28,7 +28,7 @@ pub use self::{flags::Flags, saml::SamlSpec};
 use super::{
     attribute::{
         API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
-        LOGOUT_URI, OPEN_TO, REDIRECT_URI, SIGNING_ALGORITHM, TOKEN_FORMAT,
+        LOGOUT_URI, OPEN_TO, REDIRECT_URI, SIGNING_ALGORITHM, TOKEN_FORMAT, spec_key,
     },
     groups::Grant,
     metadata::Source,
@@ -308,13 +308,14 @@ impl AppSpec {
 
     /// Validates the requested properties of the app and adds those from its preset.
     pub fn check(mut self, files: &dyn Files) -> Result<CheckedSpec> {
-        let name = username(&self.name)?;
+        let name = username(&self.name).map_err(|error| error.with_field("name"))?;
         let everybody = self.everybody == Some(true);
         // This comes first: it takes a SAML preset out of `self.preset`, and adds redirect URIs.
         let mut saml = self.take_saml(files)?;
         let document = self.document_source()?;
         let token_attributes = self.take_token_attributes(&name)?;
-        let url = self.url.as_deref().map(parse_url).transpose()?;
+        let url = self.url.as_deref().map(parse_url).transpose();
+        let url = url.map_err(|error| error.with_field("url"))?;
         let preset = match self.preset.as_deref() {
             // An empty value turns presets off.
             Some("") => None,
@@ -330,7 +331,9 @@ impl AppSpec {
         };
         if let Some(preset) = preset.filter(|preset| preset.needs_url() && url.is_none()) {
             let why = format!("the preset {} needs the URL of the app", preset.name);
-            return Err(Error::invalid(why).hint("--url https://app.example.org"));
+            return Err(Error::invalid(why)
+                .with_field("url")
+                .hint("--url https://app.example.org"));
         }
         let url = url.unwrap_or_default();
         let url = preset
@@ -339,14 +342,17 @@ impl AppSpec {
         // Collect the requested values as attributes of the service account.
         let mut attributes = self.take_url_attributes(preset, &url)?;
         if let Some(name) = self.display_name {
-            attributes.push((APP_NAME, vec![display_name(&name)?]));
+            let name = display_name(&name).map_err(|error| error.with_field("display_name"))?;
+            attributes.push((APP_NAME, vec![name]));
         }
         if let Some(time) = self.id_token_lifetime {
-            let time = parse_value(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")?;
+            let time = parse_value(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")
+                .map_err(|error| error.with_field("id_token_lifetime"))?;
             attributes.push((ID_TOKEN_LIFETIME, vec![time]));
         }
         if let Some(name) = self.signing_algorithm {
-            let name = parse_value(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
+            let name =
+                parse_attribute(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
             attributes.push((SIGNING_ALGORITHM, vec![name]));
         }
         // Unlike an omitted `everybody`, `false` restricts the app to its groups, even to none.
@@ -414,7 +420,7 @@ impl AppSpec {
             let templates = templates.unwrap_or_default().iter();
             let mut all: Vec<_> = templates.map(|uri| uri.replace("{url}", url)).collect();
             for uri in uris {
-                let uri = parse_value(AttributeSyntax::RedirectUri, &uri, attribute)?;
+                let uri = parse_attribute(AttributeSyntax::RedirectUri, &uri, attribute)?;
                 if !all.contains(&uri) {
                     all.push(uri);
                 }
@@ -424,7 +430,8 @@ impl AppSpec {
             }
         }
         if let Some(notice) = self.logout_notice_address.take() {
-            let notice = parse_value(AttributeSyntax::WebAddress, &notice, LOGOUT_NOTICE_ADDRESS)?;
+            let notice =
+                parse_attribute(AttributeSyntax::WebAddress, &notice, LOGOUT_NOTICE_ADDRESS)?;
             attributes.push((LOGOUT_NOTICE_ADDRESS, vec![notice]));
         }
         if !url.is_empty() {
@@ -452,13 +459,13 @@ impl AppSpec {
             (None, None) => Ok(None),
             (None, Some(_)) => {
                 let why = "a metadata document that is read from a file also needs its URL";
-                Err(Error::invalid(why).hint("--document URL"))
+                Err(Error::invalid(why).with_field("document").hint("--document URL"))
             }
             (Some(_), _) if has_uris => Err(Error::invalid(
                 "an app with a metadata document gets its redirect URIs from that document; do not specify other \
                  URIs or a preset",
-            )),
-            (Some(url), file) => Source::new(url, file.clone()).map(Some),
+            ).with_field("document")),
+            (Some(url), file) => Source::new(url, file.clone()).map(Some).map_err(|error| error.with_field("document")),
         }
     }
 }
@@ -568,6 +575,11 @@ pub fn parse_value(syntax: AttributeSyntax, text: &str, what: &str) -> Result<St
     Ok(value.to_string())
 }
 
+/// Like [`parse_value`], for the value of an attribute. The error names the attribute's key.
+fn parse_attribute(syntax: AttributeSyntax, text: &str, attribute: &str) -> Result<String> {
+    parse_value(syntax, text, attribute).map_err(|error| error.with_field(spec_key(attribute)))
+}
+
 /// Checks the requested values of an attribute by its syntax, and adds them to `attributes`. `None`
 /// adds nothing, so that the stored values stay.
 fn push_checked(
@@ -579,7 +591,7 @@ fn push_checked(
     let syntax = syntax_of(attribute);
     let values = texts
         .iter()
-        .map(|text| parse_value(syntax, text, attribute));
+        .map(|text| parse_attribute(syntax, text, attribute));
     attributes.push((attribute, distinct(values.collect::<Result<_>>()?)));
     Ok(())
 }
@@ -591,7 +603,7 @@ fn as_list(value: Option<String>) -> Option<Vec<String>> {
 
 fn unknown_preset(name: &str) -> Error {
     let known: Vec<_> = PRESETS.iter().map(|preset| preset.name).collect();
-    let failure = Error::invalid(format!("there is no preset `{name}`"));
+    let failure = Error::invalid(format!("there is no preset `{name}`")).with_field("preset");
     failure.hint(format!(
         "one of {}; or --redirect-uri without a preset",
         known.join(", ")
@@ -600,6 +612,8 @@ fn unknown_preset(name: &str) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::files::NoFiles;
 
@@ -647,6 +661,24 @@ mod tests {
     fn a_preset_of_programs_without_secrets_makes_the_app_public() {
         let app = spec("kubelogin").check(&NoFiles).expect("valid");
         assert_eq!(app.values("public_client"), ["true"]);
+    }
+
+    #[test]
+    fn an_error_names_the_key_that_is_at_fault() {
+        for (key, value) in [
+            ("name", json!("git tea")),
+            ("url", json!("git.example.org")),
+            ("preset", json!("giteas")),
+            ("redirect_uris", json!(["https://git.example.org/#done"])),
+            ("access_token_lifetime", json!("soon")),
+            ("flows", json!([])),
+        ] {
+            let mut options = json!({"name": "git"});
+            options[key] = value;
+            let wrong: AppSpec = serde_json::from_value(options).expect("a spec");
+            let failure = wrong.check(&NoFiles).expect_err("refused");
+            assert_eq!(failure.field, Some(key));
+        }
     }
 
     #[test]

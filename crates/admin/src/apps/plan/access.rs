@@ -60,7 +60,7 @@ pub(super) fn resolve(
             // A service that was neither an app nor an API, such as a new one, had no users.
             if was_open && App::parse(&before).kind != Kind::Machine {
                 let why = format!("`{name}` is open to everyone, and `groups = []` would close it");
-                return Err(Error::input(why).hint(FILE_HINT));
+                return Err(Error::input(why).with_field("groups").hint(FILE_HINT));
             }
             spec.set(OPEN_TO, vec![GROUPS.to_owned()]);
         }
@@ -75,7 +75,7 @@ pub(super) fn resolve(
                 Mode::Replace | Mode::Whole => FILE_HINT,
             };
             let why = format!("specify who has access to `{name}`: groups, or everyone");
-            return Err(Error::invalid(why).hint(hint));
+            return Err(Error::invalid(why).with_field("groups").hint(hint));
         }
         RequestedAccess::Groups | RequestedAccess::Omitted | RequestedAccess::ExplicitOpenTo => {}
     }

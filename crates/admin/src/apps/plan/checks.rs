@@ -4,13 +4,17 @@
 //! export can be applied.
 
 use quorid_directory::{
-    ALLOWS_REGISTRATION, API_SCOPE, ASKS_CONSENT, AttributeNumber, DirectoryObject, SAML_ENTITY,
-    Violation,
+    ALLOWS_REGISTRATION, API_SCOPE, ASKS_CONSENT, AttributeNumber, DirectoryObject,
+    NEEDS_PUSHED_REQUESTS, SAML_ENTITY, Violation,
     app::{App, Protocol},
     grant_value,
 };
 
-use crate::{Error, Result, apps::spec::CheckedSpec, model::names::default_name};
+use crate::{
+    Error, Result,
+    apps::{attribute::spec_key, spec::CheckedSpec},
+    model::names::default_name,
+};
 
 const REDIRECT_HINT: &str = "--redirect-uri, with the value from the app's documentation";
 
@@ -25,7 +29,8 @@ pub(super) fn check(
     let new = App::parse(after);
     if let Some(violation) = new.added_violations(&old).first() {
         let hints = hints(violation, &spec.name, &old, &new);
-        return Err(Error::invalid(violation.describe(&spec.name)).hints(hints));
+        let error = Error::invalid(violation.describe(&spec.name));
+        return Err(error.with_field(field(violation)).hints(hints));
     }
     check_groups(spec, after)?;
     check_registration(spec, before, after)
@@ -45,7 +50,9 @@ fn check_preset(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
                 spec.name, preset.name
             );
             let entity = after.text(SAML_ENTITY);
-            Err(Error::invalid(why).hint(format!("--saml-entity {entity}, and no --preset")))
+            Err(Error::invalid(why)
+                .with_field("preset")
+                .hint(format!("--saml-entity {entity}, and no --preset")))
         }
         _ => Ok(()),
     }
@@ -59,7 +66,7 @@ fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
     for role in spec.roles.iter().flatten().map(|grant| &grant.name) {
         if !is_audience {
             let why = format!("`{name}` needs a redirect URI or an API URL to have roles");
-            return Err(Error::invalid(why).hint(REDIRECT_HINT));
+            return Err(Error::invalid(why).with_field("roles").hint(REDIRECT_HINT));
         }
         // A group stores a role and a scope in the same form, `APP:NAME`.
         let value = grant_value(name, role);
@@ -68,13 +75,15 @@ fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
             .any(|scope| grant_value(name, scope) == value)
         {
             let why = format!("the role `{role}` would grant the scope of the same name");
-            return Err(Error::invalid(why).hint("another name for the role"));
+            return Err(Error::invalid(why)
+                .with_field("roles")
+                .hint("another name for the role"));
         }
     }
     if spec.has_groups() && !is_audience {
         let why = format!("`{name}` is an M2M app, so groups cannot be given access to it");
         let hint = format!("quorid group add GROUP {name}, to make the app a member of a group");
-        return Err(Error::invalid(why).hint(hint));
+        return Err(Error::invalid(why).with_field("groups").hint(hint));
     }
     Ok(())
 }
@@ -105,9 +114,26 @@ fn check_registration(
     let needs_consent = has_document || (allows_registration && !already_skips_consent);
     if spec.disables_consent && needs_consent {
         let why = "an app with registration or a metadata document always asks for consent";
-        return Err(Error::invalid(why));
+        return Err(Error::invalid(why).with_field("consent"));
     }
     Ok(())
+}
+
+/// The key of the option that the app cannot have.
+fn field(violation: &Violation) -> Option<&'static str> {
+    match violation {
+        Violation::ScopesWithoutApi => Some("scopes"),
+        Violation::SamlOption(attribute)
+        | Violation::OauthOption(attribute)
+        | Violation::AudienceOption(attribute)
+        | Violation::UnknownClaim { attribute, .. } => spec_key(default_name(*attribute)),
+        Violation::PushedWithoutLogin => spec_key(default_name(NEEDS_PUSHED_REQUESTS)),
+        Violation::PublicWithoutLogin
+        | Violation::PublicWithKey
+        | Violation::PublicWithWorkload => Some("public"),
+        Violation::RegistrationWithoutPublic => Some("registration"),
+        Violation::SwitchedToSaml | Violation::NoKind => None,
+    }
 }
 
 /// The next steps after a violation, in terms of the command line.

@@ -25,9 +25,11 @@ pub(super) async fn check(
     names: &Names,
     client: &Client,
 ) -> Result {
-    let taken_error = |id: &str, other: &Account| {
+    let taken_error = |id: &str, other: &Account, field: &'static str| {
         let why = format!("`{id}` is a client ID of the app `{}`", other.login_name);
-        Err(Error::invalid(why).hint(format!("quorid app show {}", other.login_name)))
+        Err(Error::invalid(why)
+            .with_field(field)
+            .hint(format!("quorid app show {}", other.login_name)))
     };
     for alias in spec.values(CLIENT_ALIAS) {
         // An alias can conflict with another app's name only if it is itself a valid name.
@@ -38,7 +40,7 @@ pub(super) async fn check(
         let name = AccountName::meant_by(alias);
         let other = stored::get(&name, Read::Linearizable, names, client).await?;
         if let Some(other) = other.filter(|other| is_client(other) && other.login_name == *alias) {
-            return taken_error(alias, &other);
+            return taken_error(alias, &other, "client_ids");
         }
     }
     // The name of a new client becomes a client ID, so it must not be another app's alias.
@@ -48,7 +50,7 @@ pub(super) async fn check(
     let filter = format!("{}={}", names.actual(CLIENT_ALIAS), spec.name);
     let holders = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
     match pin!(holders).try_next().await? {
-        Some(other) if other.id != account.id => taken_error(&spec.name, &other),
+        Some(other) if other.id != account.id => taken_error(&spec.name, &other, "name"),
         _ => Ok(()),
     }
 }

@@ -79,7 +79,8 @@ impl GroupChanges {
         if spec.everybody && spec.has_groups() && changes_access {
             return Err(Error::invalid(
                 "an app can be assigned to everyone or to groups, not both",
-            ));
+            )
+            .with_field("groups"));
         }
         let is_new_app = after.is_audience()
             && !App::parse(&to_service(stored.account)).is_audience()

@@ -164,7 +164,7 @@ async fn plan(
 
 fn taken(name: &str) -> Error {
     let why = format!("the name `{name}` already belongs to an account; choose another one");
-    Error::rejected(Code::AlreadyExists, Reason::LoginNameTaken, why)
+    Error::rejected(Code::AlreadyExists, Reason::LoginNameTaken, why).with_field("name")
 }
 
 impl Plan {

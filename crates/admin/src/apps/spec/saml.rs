@@ -37,7 +37,11 @@ impl AppSpec {
             // `preset.tenant` describes what the app calls its tenant.
             let why = format!("the preset {} needs {}", preset.name, preset.tenant);
             let tenant = self.tenant.take().filter(|tenant| preset.is_tenant(tenant));
-            let tenant = tenant.ok_or_else(|| Error::invalid(why).hint("--tenant NAME"))?;
+            let tenant = tenant.ok_or_else(|| {
+                Error::invalid(why)
+                    .with_field("tenant")
+                    .hint("--tenant NAME")
+            })?;
             let fill = |text: &str| text.replace("{tenant}", &tenant);
             entity.get_or_insert(fill(preset.entity_id));
             mappings
@@ -49,11 +53,13 @@ impl AppSpec {
         // A SAML preset would have taken the tenant above.
         if self.tenant.is_some() {
             return Err(
-                Error::invalid("a tenant can only be used with a SAML preset").hint("--preset aws"),
+                Error::invalid("a tenant can only be used with a SAML preset")
+                    .with_field("tenant")
+                    .hint("--preset aws"),
             );
         }
         if let Some(file) = self.metadata.take() {
-            let app = read_metadata(&file, files)?;
+            let app = read_metadata(&file, files).map_err(|error| error.with_field("metadata"))?;
             entity.get_or_insert(app.entity_id.clone());
             self.redirect_uris.extend_from_slice(&app.consumers);
             spec.metadata = Some(app);

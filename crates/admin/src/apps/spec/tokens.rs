@@ -25,16 +25,22 @@ impl AppSpec {
         let oauth =
             |syntax, text: &str, what| parse_value(AttributeSyntax::Oauth(syntax), text, what);
         for scope in self.scopes.iter_mut().flatten() {
-            scope.name = oauth(OauthSyntax::Scope, &scope.name, "scope")?;
+            scope.name = oauth(OauthSyntax::Scope, &scope.name, "scope")
+                .map_err(|error| error.with_field("scopes"))?;
         }
         // Groups store scopes and roles as `APP:NAME`, so that form must be valid too.
-        for (grants, what) in [(&self.scopes, "scope"), (&self.roles, "role")] {
+        for (grants, what, key) in [
+            (&self.scopes, "scope", "scopes"),
+            (&self.roles, "role", "roles"),
+        ] {
             for grant in grants.iter().flatten() {
-                oauth(OauthSyntax::Grant, &grant_value(name, &grant.name), what)?;
+                oauth(OauthSyntax::Grant, &grant_value(name, &grant.name), what)
+                    .map_err(|error| error.with_field(key))?;
             }
         }
         if self.flows.as_ref().is_some_and(Vec::is_empty) {
             return Err(Error::invalid("the list of flows is empty")
+                .with_field("flows")
                 .hint(format!("at least one flow, or: quorid disable {name}")));
         }
         let scopes = self.scopes.as_ref();
