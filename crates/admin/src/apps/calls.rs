@@ -14,7 +14,7 @@ use quorid_presets::{PRESETS, SAML_PRESETS};
 use quorid_service::{AtRevision, ReadConsistency};
 
 use super::{
-    attribute::{ENABLING, TOKEN_FORMAT},
+    attribute::{ENABLING, OPEN_TO, TOKEN_FORMAT, spec_key},
     export::Exporter,
     groups::AppGroups,
     message,
@@ -24,7 +24,7 @@ use super::{
     stored::{self, account_name, is_client},
 };
 use crate::{
-    Error, Pasted, Result,
+    Change, Error, Pasted, Result,
     call::{Call, CallResult},
     convert,
     model::{names::Names, requests::find_account},
@@ -280,7 +280,7 @@ fn describe(plan: &Plan) -> proto::Plan {
         action: action.to_owned(),
         kind: "app".to_owned(),
         name: plan.spec.name.clone(),
-        changes: plan.changes.iter().cloned().map(Into::into).collect(),
+        changes: plan.changes.iter().map(describe_change).collect(),
         ..proto::PlanItem::default()
     });
     proto::Plan {
@@ -288,6 +288,18 @@ fn describe(plan: &Plan) -> proto::Plan {
         warnings: plan.warnings.clone(),
         ..proto::Plan::default()
     }
+}
+
+/// Names a change by the field of `App` instead of the stored attribute, where there is one.
+fn describe_change(change: &Change) -> proto::PropertyChange {
+    let mut described = proto::PropertyChange::from(change.clone());
+    // The values of `open_to` are not those of the field `everybody`.
+    if change.name != OPEN_TO
+        && let Some(key) = spec_key(&change.name)
+    {
+        key.clone_into(&mut described.name);
+    }
+    described
 }
 
 /// Compares the etag of a request with the app's. Returns the etag that its account must keep.
