@@ -426,9 +426,9 @@ def is_expected(row: Row, caller: str, response: Response) -> bool:
     if caller in OUTSIDERS:
         return response.status == OUTSIDERS[caller]
     if not row.allows(caller):
-        if caller in USER and response.status in (401, 404):
-            # This user cannot see every object, and is asked for the password of another account.
-            return response.json()["reason"] in ("GROUP_NOT_FOUND", "PASSWORD_NEEDED")
+        if caller in USER and response.status == 404:
+            # This user cannot see every object.
+            return response.json()["reason"] == "GROUP_NOT_FOUND"
         return response.status == 403
     if row.fails:
         return response.status >= 400 and response.json().get("reason", FAILED_TEST) == row.fails

@@ -15,6 +15,8 @@ use tonic_types::StatusExt as _;
 pub fn http_status(status: &Status) -> StatusCode {
     match reason(status) {
         Reason::InvalidSetting => StatusCode::BAD_REQUEST,
+        // The caller is logged in, and 401 would make it discard a valid token.
+        Reason::PasswordNeeded => StatusCode::FORBIDDEN,
         Reason::ChangesGone => StatusCode::GONE,
         // RFC 9110 knows no malformed etags, only those that do not match.
         Reason::EtagMismatch | Reason::InvalidEtag => StatusCode::PRECONDITION_FAILED,

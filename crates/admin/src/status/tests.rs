@@ -398,6 +398,7 @@ fn each_error_has_an_http_status_and_says_whether_a_write_may_have_been_applied(
     for (status, expected, is_unknown) in [
         (RequestError::PageSize(-1).into(), 400, false),
         (to_status(AccessDenied::WrongToken.into()), 401, false),
+        (to_status(AccessDenied::PasswordNeeded.into()), 403, false),
         (Status::unimplemented("no such method"), 404, false),
         (rejected(cycle), 409, false),
         (rejected(stale), 412, false),
