@@ -324,6 +324,13 @@ def errors(site: Site) -> None:
     for path in [*paths, "/users/backup", "/service-accounts/ana", "/apps/ana", "/apps/backup", "/providers/wiki"]:
         for method, body in [("GET", None), ("PATCH", b"{}"), ("DELETE", None)]:
             check_problem(f"{method} {path}", api.send(method, path, body), 404)
+    other_kinds = {"/users/ana": "/service-accounts/ana", "/service-accounts/backup": "/users/backup"}
+    for part in ["tokens", "logins", "changes"]:
+        for account, other_kind in other_kinds.items():
+            check(f"GET {account}/{part}", api.send("GET", f"{account}/{part}").status, 200)
+            check_problem(f"GET {other_kind}/{part}", api.send("GET", f"{other_kind}/{part}"), 404)
+    for part in ["sessions", "mfa", "access", "provider-links", "invitation", "offboarding"]:
+        check_problem(f"GET /users/backup/{part}", api.send("GET", f"/users/backup/{part}"), 404)
     for path in ["", "/", "/user", "/users/", "/users/ana/nothing", "//users"]:
         check_problem(f"GET {path}", api.send("GET", path), 404)
     check_problem("a future revision", api.send("GET", f"/changes/feed?since_revision={1 << 50}"), 404)

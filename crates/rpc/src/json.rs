@@ -40,7 +40,7 @@ use quorid_frontend::{
 };
 use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
-use quorid_service::{IfNotLeader, Interface};
+use quorid_service::{IfNotLeader, Interface, ReadConsistency};
 use tokio::time::Instant;
 
 pub use self::{
@@ -166,10 +166,16 @@ async fn call(
 
     let call = Call::new(frontend, &caller);
     // Many methods take either kind of account, and do not know the path.
-    if route.is_write()
-        && let Some((kind, account)) = &request.account
-    {
-        call.check_account_kind(*kind, account).await?;
+    if let Some((kind, account)) = &request.account {
+        let is_subresource = route.segments.len() > 2;
+        if route.is_write() {
+            call.check_account_kind(*kind, account, ReadConsistency::Linearizable)
+                .await?;
+        } else if is_subresource {
+            // The request may ask for a stale read, which must work without a quorum.
+            call.check_account_kind(*kind, account, ReadConsistency::Stale)
+                .await?;
+        }
     }
     let answer = forward::call_anywhere(frontend, &caller, route, request.message.into()).await?;
     let mut response = respond(route, &answer.value, request.dry_run);

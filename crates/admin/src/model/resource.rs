@@ -116,12 +116,17 @@ impl Call<'_> {
 
     /// Fails with `ACCOUNT_NOT_FOUND` if the account with this name or ID is not of this kind. A
     /// missing account is left to the call.
-    pub async fn check_account_kind(self, kind: ObjectKind, account: &str) -> Result<(), Status> {
+    pub async fn check_account_kind(
+        self,
+        kind: ObjectKind,
+        account: &str,
+        consistency: ReadConsistency,
+    ) -> Result<(), Status> {
         let Ok(account) = convert::account_name(&AccountName::meant_by(account).to_string()) else {
             return Ok(());
         };
         let objects = self.service.objects();
-        let reader = objects.reader(self.caller, ReadConsistency::Linearizable);
+        let reader = objects.reader(self.caller, consistency);
         let reader = reader.await.map_err(to_status)?;
         let Some(why) = wrong_kind(&reader, kind, &account).map_err(to_status)? else {
             return Ok(());
