@@ -3,20 +3,22 @@
 //! A *policy* requires MFA or re-authentication of some users. For everybody and for roles, it is a
 //! directory setting; for a group or an app, it is a flag on that object.
 //!
-//! [`Policy`] works on a server's own directory, and [`plan::Plan`] through a client.
+//! [`Policy`] reads a server's own directory. All interfaces write through [`plan::Plan`].
 
 pub mod plan;
 
+use std::sync::Arc;
+
 use quorid_directory::{
-    AttributeEdit, AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginRequirement,
-    ObjectKind, ObjectSelector, ROLE, RequestId, Role, SECOND_FACTORS, SearchFilter, SettingChange,
-    access::OpenTo, is_api, is_app,
+    AttributeValue, DirectoryObject, DirectorySetting, LoginRequirement, ObjectKind, ROLE,
+    RequestId, Role, SECOND_FACTORS, SearchFilter, access::OpenTo, is_api, is_app,
 };
+use quorid_frontend::Frontend;
 use quorid_service::{
-    Caller, ChangeRequest, DirectoryService, Fault, ReadConsistency, Reader, ServiceError,
-    SettingValue, SsoAvailability,
+    Caller, DirectoryService, ReadConsistency, Reader, ServiceError, SettingValue, SsoAvailability,
 };
 
+use self::plan::Plan;
 use super::requirement::WITHOUT_SSO;
 
 /// A requirement for the logins of some users. It may or may not be set.
@@ -51,6 +53,9 @@ pub enum PolicyError {
     /// Users could not meet the requirement.
     #[error("{}", WITHOUT_SSO)]
     WithoutSso,
+    /// A request of the plan has failed.
+    #[error(transparent)]
+    Plan(#[from] crate::Error),
     /// Any other reason.
     #[error(transparent)]
     Failed(#[from] ServiceError),
@@ -72,11 +77,12 @@ impl Policy {
         for requirement in LoginRequirement::ALL {
             for scope in [Scope::Everybody, Scope::Roles] {
                 let policy = Self { requirement, scope };
-                if policy.is_set(&settings) {
+                if policy.is_enabled_in(&settings) {
                     policies.push(policy);
                 }
             }
-            let has_flag = SearchFilter::equal(requirement.attribute(), true_value());
+            let enabled = AttributeValue::Text("true".to_owned());
+            let has_flag = SearchFilter::equal(requirement.attribute(), enabled);
             for object in reader.all(has_flag, limit).await? {
                 let scope = if object.kind == ObjectKind::Group {
                     Scope::Group(object)
@@ -103,44 +109,31 @@ impl Policy {
     /// Sets the policy if `is_required`, or else removes it. Returns whether that was a change.
     pub async fn change(
         &self,
-        service: &DirectoryService,
+        frontend: &Arc<Frontend>,
         caller: &Caller,
         is_required: bool,
         request: Option<RequestId>,
     ) -> Result<bool, PolicyError> {
+        let service = &frontend.service;
         authorize(service, caller).await?;
         self.validate()?;
-        let settings = service.cluster().settings(caller).await?.value;
         if is_required && matches!(service.sso().availability()?, SsoAvailability::Off) {
             return Err(PolicyError::WithoutSso);
         }
+        // A dry run is a property of the caller, so the server validates changes of settings too.
+        let client = crate::client(frontend, caller.clone());
+        let scope = match &self.scope {
+            Scope::Everybody => plan::Scope::Everybody,
+            Scope::Roles => plan::Scope::Roles,
+            Scope::Group(group) => plan::Scope::Group(group.id.to_string()),
+            Scope::App(app) => plan::Scope::App(app.id.to_string()),
+        };
+        let plan = Plan::read(&client, self.requirement, scope).await?;
         // With a used key, the command returns the first result, or rejects another request.
-        if self.is_set(&settings) == is_required && !service.is_key_used(caller, request).await? {
+        if plan.is_set == is_required && !service.is_key_used(caller, request).await? {
             return Ok(false);
         }
-        if let Some(object) = self.object() {
-            let edit = AttributeEdit {
-                attribute: self.requirement.attribute(),
-                action: if is_required {
-                    EditAction::Replace(vec![true_value()])
-                } else {
-                    EditAction::Clear
-                },
-            };
-            let target = ObjectSelector::from_id(object.kind, object.id);
-            let change = ChangeRequest {
-                request,
-                ..ChangeRequest::new(target, vec![edit])
-            };
-            service.objects().modify(caller, change).await?;
-        } else if let Some(setting) = self.setting() {
-            let change = SettingChange::new(setting, Some(is_required.into()))
-                .map_err(|why| ServiceError::from(Fault::new("changing a policy", why)))?;
-            let cluster = service.cluster();
-            cluster
-                .change_settings(caller, vec![change], request)
-                .await?;
-        }
+        plan.change(&client, is_required, request).await?;
         Ok(true)
     }
 
@@ -193,10 +186,7 @@ impl Policy {
         }
     }
 
-    fn is_set(&self, settings: &[SettingValue]) -> bool {
-        if let Some(object) = self.object() {
-            return self.requirement.is_set_by(object);
-        }
+    fn is_enabled_in(&self, settings: &[SettingValue]) -> bool {
         let mut enabled = settings.iter().filter(|entry| entry.value != 0);
         enabled.any(|entry| Some(entry.setting) == self.setting())
     }
@@ -228,8 +218,4 @@ fn member_of_any(groups: &[DirectoryObject]) -> SearchFilter {
         at_any_depth: true,
     });
     SearchFilter::Or(each.collect())
-}
-
-fn true_value() -> AttributeValue {
-    AttributeValue::Text("true".to_owned())
 }

@@ -70,7 +70,7 @@ impl Call<'_> {
         let reader = objects.reader(&caller, ReadConsistency::Linearizable);
         let policy = parse(&reader.await?, &request)?;
         let changed = policy
-            .change(self.service, &caller, is_required, id)
+            .change(self.frontend, &caller, is_required, id)
             .await?;
         let impact = if is_required && caller.dry_run {
             let reader = objects.reader(&caller, ReadConsistency::Stale).await?;
@@ -194,6 +194,7 @@ impl From<PolicyError> for CallError {
             PolicyError::WithoutSso => {
                 Error::refused(Reason::InvalidSetting, error.to_string()).into()
             }
+            PolicyError::Plan(error) => error.into(),
             PolicyError::Failed(error) => error.into(),
         }
     }

@@ -1,4 +1,4 @@
-//! Sets or removes a policy through a client.
+//! Sets or removes a policy, for the API, the console and the CLI.
 //!
 //! It does not call `SetPolicy` or `RemovePolicy`, because the CLI must work with servers of 0.5.
 
@@ -6,7 +6,8 @@ use quorid_api::{
     AccountName, AttributeEdit, Client, GroupName, MemberChanges, Read, SettingChange,
     UpdateAccount, UpdateGroup,
 };
-use quorid_directory::{DirectorySetting, LoginRequirement};
+use quorid_directory::{DirectorySetting, LoginRequirement, RequestId};
+use uuid::Uuid;
 
 use super::{PolicyError, can_hold};
 use crate::{
@@ -98,7 +99,13 @@ impl Plan {
     }
 
     /// Sets the policy if `is_required`, or else removes it. Supports dry runs.
-    pub async fn change(&self, client: &Client, is_required: bool) -> Result {
+    pub async fn change(
+        &self,
+        client: &Client,
+        is_required: bool,
+        request: Option<RequestId>,
+    ) -> Result {
+        let request_id = request.as_ref().map(RequestId::uuid);
         let attribute = self.names.by_number(self.requirement.attribute());
         let edits = vec![if is_required {
             AttributeEdit::replace(attribute, ["true".to_owned()])
@@ -108,24 +115,28 @@ impl Plan {
         match &self.scope {
             Scope::Everybody => {
                 let setting = setting_for_everybody(self.requirement)?;
-                change_setting(client, setting, is_required).await?;
+                change_setting(client, setting, is_required, request_id).await?;
             }
             Scope::Roles => {
                 let setting = self.requirement.setting_for_roles();
-                change_setting(client, setting, is_required).await?;
+                change_setting(client, setting, is_required, request_id).await?;
             }
             Scope::Group(name) => {
                 let change = UpdateGroup {
                     group: GroupName::Name(name.clone()),
                     etag: None,
                     edits,
-                    request_id: None,
+                    request_id,
                 };
                 client.update_group(change).await?;
             }
             Scope::App(name) => {
                 let unchanged = UpdateAccount::of(AccountName::Login(name.clone()));
-                let change = UpdateAccount { edits, ..unchanged };
+                let change = UpdateAccount {
+                    edits,
+                    request_id,
+                    ..unchanged
+                };
                 client.update_account(change).await?;
             }
         }
@@ -154,7 +165,12 @@ async fn is_enabled(client: &Client, setting: DirectorySetting) -> Result<bool> 
         .any(|stored| stored.name == name && stored.value != 0))
 }
 
-async fn change_setting(client: &Client, setting: DirectorySetting, is_on: bool) -> Result {
+async fn change_setting(
+    client: &Client,
+    setting: DirectorySetting,
+    is_on: bool,
+    request_id: Option<Uuid>,
+) -> Result {
     // `ChangeSettings` has no dry run.
     if client.is_dry_run() {
         return Ok(());
@@ -163,6 +179,6 @@ async fn change_setting(client: &Client, setting: DirectorySetting, is_on: bool)
         name: setting.as_str().to_owned(),
         value: Some(is_on.into()),
     };
-    client.change_settings(vec![change], None).await?;
+    client.change_settings(vec![change], request_id).await?;
     Ok(())
 }

@@ -87,7 +87,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
                 "nothing was changed: the requirement affects users, so it needs confirmation";
             confirm(question, refusal).await?;
         }
-        plan.change(&context.client(dry_run), true).await?;
+        plan.change(&context.client(dry_run), true, None).await?;
     }
     let mut json = to_json(&plan, true, dry_run, client);
     json["persons"] = json!(affected.users);
@@ -104,7 +104,8 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
 pub(super) async fn waive(args: RequirementOptions, context: &Context) -> CommandResult {
     let plan = args.plan(&context.client).await?;
     if plan.is_set {
-        plan.change(&context.client(args.dry_run), false).await?;
+        plan.change(&context.client(args.dry_run), false, None)
+            .await?;
     }
     let json = to_json(&plan, false, args.dry_run, &context.client);
     let done = match (plan.is_set, args.dry_run) {

@@ -271,10 +271,13 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let parsed = parse(&visit.reader().await?, &visit.form)?;
     let why = match parsed {
         Ok(policy) => {
-            let changed = policy.change(visit.service(), &visit.caller, is_required, None);
+            let changed = policy.change(&visit.web.frontend, &visit.caller, is_required, None);
             match changed.await {
                 Ok(_) => return Ok(Reply::To(Url::Requirements.done("saved"))),
                 Err(PolicyError::Failed(error)) => return Err(error),
+                Err(PolicyError::Plan(error)) => {
+                    return Ok(list(visit).await?.plan_error(&error)?.into());
+                }
                 Err(why) => FormError::Invalid(why),
             }
         }
