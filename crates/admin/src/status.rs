@@ -109,6 +109,14 @@ pub enum RequestError {
 }
 
 impl RequestError {
+    /// The error for a field whose value is not what is `expected`.
+    pub(crate) fn expected(field: &'static str, expected: &'static str) -> Self {
+        Self::Argument {
+            field,
+            why: ValueError::Shape { expected },
+        }
+    }
+
     /// gRPC error reason for the invalid request.
     #[must_use]
     pub fn reason(&self) -> Reason {

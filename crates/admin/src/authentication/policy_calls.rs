@@ -7,7 +7,7 @@ use quorid_api::{
         RemovePolicyRequest, SetPolicyRequest, policy::Requirement,
     },
 };
-use quorid_directory::{LoginRequirement, ValueError, has_second_factor};
+use quorid_directory::{LoginRequirement, has_second_factor};
 use quorid_service::{ReadConsistency, Reader, ServiceError};
 
 use super::{
@@ -88,12 +88,7 @@ impl Call<'_> {
 
 fn parse(reader: &Reader, request: &SetPolicyRequest) -> Result<Policy, CallError> {
     use proto::policy::Scope as Requested;
-    let invalid = |field, expected| {
-        CallError::from(RequestError::Argument {
-            field,
-            why: ValueError::Shape { expected },
-        })
-    };
+    let invalid = |field, expected| CallError::from(RequestError::expected(field, expected));
     let requirement = match request.requirement() {
         Requirement::Mfa => LoginRequirement::SecondFactor,
         Requirement::Reauthentication => LoginRequirement::FreshLogin,

@@ -7,7 +7,7 @@ use quorid_api::proto::{
 };
 use quorid_directory::{
     AccessOrigin, ChangeAuthor, Creator, OauthAppGrant, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecret, TokenSelector, ValueError,
+    TokenSecret, TokenSelector,
 };
 use quorid_service::{ActiveLogin, NewTokenWithSecret, TokenCreationRequest, TokenWithUsername};
 use zeroize::Zeroizing;
@@ -75,19 +75,18 @@ fn lifetime_ms(lifetime: Option<Duration>, seconds: u64) -> Result<Option<u64>, 
         return Ok((seconds > 0).then(|| seconds.saturating_mul(1_000)));
     };
     if seconds > 0 {
-        return Err(invalid_lifetime("either lifetime or lifetime_s"));
+        return Err(RequestError::expected(
+            "lifetime",
+            "either lifetime or lifetime_s",
+        ));
     }
     // Zero is rejected, so that a miscalculated lifetime does not create a permanent token.
     match u64::try_from(lifetime.seconds) {
         Ok(seconds @ 1..=LIFETIME_S_MAX) => Ok(Some(seconds * 1_000)),
-        Ok(_) | Err(_) => Err(invalid_lifetime("a duration from 1 second to 100 years")),
-    }
-}
-
-fn invalid_lifetime(expected: &'static str) -> RequestError {
-    RequestError::Argument {
-        field: "lifetime",
-        why: ValueError::Shape { expected },
+        Ok(_) | Err(_) => Err(RequestError::expected(
+            "lifetime",
+            "a duration from 1 second to 100 years",
+        )),
     }
 }
 
@@ -141,7 +140,7 @@ pub(crate) fn new_password_link(
     // `None`, the default lifetime, compares as less than any `Some`.
     if lifetime_ms > Some(TokenCreationRequest::LINK_MS_MAX) {
         if request.lifetime.is_some() {
-            return Err(invalid_lifetime("at most a week"));
+            return Err(RequestError::expected("lifetime", "at most a week"));
         }
         let why = "lifetime_s is more than a week; create a new link when you need one";
         return Err(RequestError::Message(why.to_owned()));

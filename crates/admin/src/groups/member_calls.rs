@@ -9,9 +9,7 @@ use quorid_api::{
         RemoveMemberRequest,
     },
 };
-use quorid_directory::{
-    GroupMemberEdits, ObjectKind, ObjectSelector, TimedMembers, ValueError, parse_reason,
-};
+use quorid_directory::{GroupMemberEdits, ObjectKind, ObjectSelector, TimedMembers, parse_reason};
 use quorid_service::{ChangeRequest, ReadConsistency};
 
 use super::resource_calls::message;
@@ -38,13 +36,15 @@ impl Call<'_> {
         let has_term = has_term(&request)?;
         let members = self.new_members(request.new_members).await?;
         if members.is_empty() {
-            return Err(invalid("members", "at least one member").into());
+            return Err(RequestError::expected("members", "at least one member").into());
         }
         let changed = if has_term {
             let expires = request.expire_time.map(|time| {
                 let range = self.service.time()..self.service.time().after(DURATION_MAX_MS);
                 let time = convert::parse_time(time).filter(|time| range.contains(time));
-                time.ok_or_else(|| invalid("expire_time", "a time within the next 100 years"))
+                time.ok_or_else(|| {
+                    RequestError::expected("expire_time", "a time within the next 100 years")
+                })
             });
             let timed = TimedMembers {
                 group,
@@ -107,7 +107,9 @@ impl Call<'_> {
         let lists = lists.unwrap_or_default();
         let count = lists.members.len() + lists.member_services.len() + lists.member_groups.len();
         if count > MEMBERS_MAX {
-            return Err(invalid("members", "at most 1,000 members in one request").into());
+            return Err(
+                RequestError::expected("members", "at most 1,000 members in one request").into(),
+            );
         }
         let objects = self.service.objects();
         let reader = objects.reader(self.caller, ReadConsistency::Linearizable);
@@ -157,12 +159,5 @@ fn duration_ms(duration: prost_types::Duration) -> Result<u64, RequestError> {
     duration
         .and_then(|duration| u64::try_from(duration.as_millis()).ok())
         .filter(|ms| (1_000..=DURATION_MAX_MS).contains(ms))
-        .ok_or_else(|| invalid("duration", "between one second and 100 years"))
-}
-
-fn invalid(field: &'static str, expected: &'static str) -> RequestError {
-    RequestError::Argument {
-        field,
-        why: ValueError::Shape { expected },
-    }
+        .ok_or_else(|| RequestError::expected("duration", "between one second and 100 years"))
 }
