@@ -1,9 +1,13 @@
 //! Finds the method of [`Call`] for a request. The macro below is expanded for every unary method of
 //! the API, so a missing handler is a compile error.
 
+use std::sync::LazyLock;
+
 use futures_util::future::BoxFuture;
 use prost::bytes::Bytes;
+use prost_reflect::DescriptorPool;
 use quorid_api::{
+    FILE_DESCRIPTOR_SET,
     encoded::{decode, encode},
     proto::{
         self, exchange_request::Request as StreamRequest,
@@ -14,6 +18,10 @@ use quorid_service::AtRevision;
 use tonic::Status;
 
 use crate::call::Call;
+
+/// The descriptors of all services and messages of the API.
+pub static DESCRIPTORS: LazyLock<DescriptorPool> =
+    LazyLock::new(|| DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("the build has made them"));
 
 /// The response that a method will give.
 pub type PendingResponse<'a, T> = BoxFuture<'a, Result<AtRevision<T>, Status>>;

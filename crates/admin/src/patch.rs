@@ -1,17 +1,10 @@
 //! Partial updates of settings that are stored as a whole.
 
-use std::sync::LazyLock;
-
 use prost::Message;
-use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, MessageDescriptor};
+use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor};
 use prost_types::FieldMask;
 
-use crate::status::RequestError;
-
-static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {
-    DescriptorPool::decode(quorid_api::FILE_DESCRIPTOR_SET)
-        .expect("the descriptors are part of the build")
-});
+use crate::{methods::DESCRIPTORS, status::RequestError};
 
 /// Returns `stored` with the values that `given` has for the fields in `mask`. A field without a
 /// value is cleared. The fields of a flattened message count as those of its parent.

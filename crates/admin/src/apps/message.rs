@@ -6,14 +6,13 @@
 use std::{mem::take, sync::LazyLock};
 
 use prost_reflect::{
-    DescriptorPool, DynamicMessage, FieldDescriptor, MapKey, MessageDescriptor,
-    ReflectMessage as _, Value,
+    DynamicMessage, FieldDescriptor, MapKey, MessageDescriptor, ReflectMessage as _, Value,
 };
-use quorid_api::{FILE_DESCRIPTOR_SET, proto::App};
+use quorid_api::proto::App;
 use serde_json::{Map, Value as Json, json};
 
 use super::spec::{AppSpec, CheckedSpec};
-use crate::{Error, Pasted, Result, convert::free_json};
+use crate::{Error, Pasted, Result, convert::free_json, methods::DESCRIPTORS};
 
 /// The options of an app that have a value, by the names of their fields.
 type Options = Map<String, Json>;
@@ -28,8 +27,7 @@ const ACCESS: [&str; 2] = ["groups", "everybody"];
 const RESOLVED_LISTS: [&str; 3] = ["groups", "calls", "keys"];
 
 static APP: LazyLock<MessageDescriptor> = LazyLock::new(|| {
-    let pool = DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("the build has encoded it");
-    let app = pool.get_message_by_name("quorid.v1.App");
+    let app = DESCRIPTORS.get_message_by_name("quorid.v1.App");
     app.expect("apps.proto defines it")
 });
 

@@ -2,15 +2,11 @@
 //! the body.
 
 use http::{HeaderMap, HeaderValue, Request, header};
-use prost_reflect::{DescriptorPool, DynamicMessage};
-use quorid_api::FILE_DESCRIPTOR_SET;
-use std::sync::LazyLock;
+use prost_reflect::DynamicMessage;
+use quorid_admin::methods::DESCRIPTORS;
 
 use super::{JSON, PATH, request, routes};
 use crate::{call_middleware::deadline, limits::DEADLINE_MAX};
-
-static POOL: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("the build has made them"));
 
 /// Checks that each accepted request becomes a valid message of its method.
 pub fn check(data: &[u8]) {
@@ -38,7 +34,7 @@ fn encode(data: &[u8]) -> Option<DynamicMessage> {
     let request = request::encode(route, &parts, &body[1..]).ok()?;
 
     let (service, name) = route.grpc_path[1..].split_once('/').expect("a gRPC path");
-    let service = POOL.get_service_by_name(service).expect("a service");
+    let service = DESCRIPTORS.get_service_by_name(service).expect("a service");
     let method = service.methods().find(|method| method.name() == name);
     let message = DynamicMessage::decode(method.expect("a method").input(), &*request.message);
     Some(message.expect("a valid message"))

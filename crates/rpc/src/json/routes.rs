@@ -3,9 +3,9 @@
 use std::sync::LazyLock;
 
 use http::Method;
-use prost_reflect::{DescriptorPool, MethodDescriptor};
-use quorid_admin::methods::{UnaryMethod, unary_method};
-use quorid_api::{FILE_DESCRIPTOR_SET, proto::HttpRule};
+use prost_reflect::MethodDescriptor;
+use quorid_admin::methods::{DESCRIPTORS, UnaryMethod, unary_method};
+use quorid_api::proto::HttpRule;
 
 use super::{
     PATH,
@@ -15,9 +15,8 @@ use super::{
 
 /// All routes. Where two match a path, the one with a literal segment comes first.
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
-    let pool = DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("the build has made them");
     let mut routes = Vec::new();
-    for service in pool.services() {
+    for service in DESCRIPTORS.services() {
         for method in service.methods() {
             let rule: HttpRule = option(&method.options(), "quorid.v1.http").unwrap_or_default();
             routes.extend(
