@@ -39,7 +39,7 @@ pub mod status;
 pub use self::{
     change::Change,
     cluster::invitation_calls::shared_email,
-    convert::change as change_message,
+    convert::{change as change_message, free_json},
     error::{Error, ErrorKind, Result},
     files::{Files, Pasted, trim_secret},
     local::client,

@@ -21,7 +21,8 @@ pub(crate) fn to_json(value: Value) -> Json {
     }
 }
 
-pub(crate) fn to_value(json: Json) -> Value {
+/// Converts JSON to a protobuf value. Integers above 2^53 are rounded.
+pub fn to_value(json: Json) -> Value {
     let kind = match json {
         Json::Null => Kind::NullValue(0),
         Json::Bool(flag) => Kind::BoolValue(flag),
@@ -33,13 +34,15 @@ pub(crate) fn to_value(json: Json) -> Value {
     Value { kind: Some(kind) }
 }
 
-pub(crate) fn to_list(values: Vec<Json>) -> ListValue {
+/// Like [`to_value`], for an array.
+pub fn to_list(values: Vec<Json>) -> ListValue {
     ListValue {
         values: values.into_iter().map(to_value).collect(),
     }
 }
 
-pub(crate) fn to_struct(fields: Map<String, Json>) -> Struct {
+/// Like [`to_value`], for an object.
+pub fn to_struct(fields: Map<String, Json>) -> Struct {
     let fields = fields.into_iter();
     Struct {
         fields: fields.map(|(key, json)| (key, to_value(json))).collect(),

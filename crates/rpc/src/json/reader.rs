@@ -6,7 +6,8 @@ use prost::{
     Message as _,
     encoding::{WireType, encode_key, encode_varint},
 };
-use prost_types::{ListValue, Struct, Timestamp, value::Kind};
+use prost_types::Timestamp;
+use quorid_admin::free_json;
 use quorid_api::{AccountName, GroupName, proto::json_rule::Reference};
 use serde_json::{Map, Value};
 
@@ -151,13 +152,21 @@ impl Reader {
             }
             Shape::Time => time(&json)?.encode_to_vec(),
             Shape::Duration => duration(&json)?.encode_to_vec(),
-            Shape::AnyValue => any_value(json, DEPTH_MAX)?.encode_to_vec(),
-            Shape::AnyObject => any_object(members(json)?, DEPTH_MAX)?.encode_to_vec(),
+            Shape::AnyValue => {
+                check_value(&json, DEPTH_MAX)?;
+                free_json::to_value(json).encode_to_vec()
+            }
+            Shape::AnyObject => {
+                let members = members(json)?;
+                check_members(&members, DEPTH_MAX)?;
+                free_json::to_struct(members).encode_to_vec()
+            }
             Shape::AnyList => {
                 let Value::Array(items) = json else {
                     return Err(Problem::expected("an array"));
                 };
-                any_list(items, DEPTH_MAX)?.encode_to_vec()
+                check_items(&items, DEPTH_MAX)?;
+                free_json::to_list(items).encode_to_vec()
             }
             Shape::Object(object) => Self::new(false).object(object, members(json)?)?,
         };
@@ -218,44 +227,32 @@ fn duration(json: &Value) -> Result<prost_types::Duration, Problem> {
     duration.ok_or_else(|| Problem::expected("a duration such as 90m or 30d"))
 }
 
-/// Converts free-form JSON that may have `depth` levels of nesting.
-fn any_value(json: Value, depth: usize) -> Result<prost_types::Value, Problem> {
+/// Checks free-form JSON that may have `depth` levels of nesting.
+fn check_value(json: &Value, depth: usize) -> Result<(), Problem> {
     let depth = depth
         .checked_sub(1)
         .ok_or_else(|| Problem::expected("less nesting"))?;
-    let kind = match json {
-        Value::Null => Kind::NullValue(0),
-        Value::Bool(flag) => Kind::BoolValue(flag),
-        Value::Number(number) => {
-            // The message has a double, which would round a longer number.
-            let exact = number
-                .as_f64()
-                .filter(|number| number.abs() < 2f64.powi(53));
-            Kind::NumberValue(
-                exact.ok_or_else(|| Problem::expected("a string for a number this large"))?,
-            )
+    // The message has a double, which would round a longer number.
+    let is_exact = |number: f64| number.abs() < 2f64.powi(53);
+    match json {
+        Value::Number(number) if !number.as_f64().is_some_and(is_exact) => {
+            Err(Problem::expected("a string for a number this large"))
         }
-        Value::String(text) => Kind::StringValue(text),
-        Value::Array(items) => Kind::ListValue(any_list(items, depth)?),
-        Value::Object(members) => Kind::StructValue(any_object(members, depth)?),
-    };
-    Ok(kind.into())
-}
-
-fn any_list(items: Vec<Value>, depth: usize) -> Result<ListValue, Problem> {
-    let values = items.into_iter().map(|item| any_value(item, depth));
-    Ok(ListValue {
-        values: values.collect::<Result<_, _>>()?,
-    })
-}
-
-fn any_object(members: Map<String, Value>, depth: usize) -> Result<Struct, Problem> {
-    let mut object = Struct::default();
-    for (key, value) in members {
-        let value = any_value(value, depth).map_err(|error| error.within(&key))?;
-        object.fields.insert(key, value);
+        Value::Array(items) => check_items(items, depth),
+        Value::Object(members) => check_members(members, depth),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Ok(()),
     }
-    Ok(object)
+}
+
+fn check_items(items: &[Value], depth: usize) -> Result<(), Problem> {
+    items.iter().try_for_each(|item| check_value(item, depth))
+}
+
+fn check_members(members: &Map<String, Value>, depth: usize) -> Result<(), Problem> {
+    for (key, value) in members {
+        check_value(value, depth).map_err(|error| error.within(key))?;
+    }
+    Ok(())
 }
 
 pub(super) fn put_number(field: u32, number: u64, encoded: &mut Vec<u8>) {
