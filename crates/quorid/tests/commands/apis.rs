@@ -291,7 +291,7 @@ async fn wrong_options_change_nothing_and_a_private_key_is_not_shown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_is_unusable_until_its_groups_are_set() {
+async fn a_service_is_removed_again_if_its_groups_cannot_be_set() {
     let directory = CliTestCluster::with_groups().await;
     // A group without room for another grant interrupts the command after the account was created.
     let full: String = (0..256).map(|n| format!(" --add grants=old:{n}")).collect();
@@ -300,11 +300,9 @@ async fn a_service_is_unusable_until_its_groups_are_set() {
         "{BILLING} --calls billing --everybody --redirect-uri https://billing.example.org/callback"
     );
     let (_, errors) = directory.errors(&add);
-    assert!(errors.contains("was created, but"), "{errors}");
-    let attributes = &directory.lookup("billing")["attributes"];
-    for name in ["api_address", "calls_api", "redirect_uri"] {
-        assert_eq!(attributes[name], Value::Null, "{name}");
-    }
+    assert!(errors.contains("grants"), "{errors}");
+    let services = directory.printed("service list");
+    assert!(!services.contains("billing"), "{services}");
 
     directory.printed("group modify staff --set grants=old:read");
     let continued = directory.object(&add);

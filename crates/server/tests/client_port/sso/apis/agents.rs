@@ -86,7 +86,12 @@ async fn registration_hands_out_only_a_public_app_that_allows_it_and_has_all_red
     let apis = Apis::start().await;
     let with =
         |uris: &[&str]| json!({ "redirect_uris": uris, "grant_types": ["unknown"] }).to_string();
-    let confidential = [("redirect_uri", CALLBACK), ("allows_registration", "true")];
+    // Only a migrated client can be created with options that contradict each other.
+    let confidential = [
+        ("redirect_uri", CALLBACK),
+        ("allows_registration", "true"),
+        ("token_format", "keycloak"),
+    ];
     super::create(&apis.admin, "service", "shop", &confidential).await;
     assert_eq!(
         register(&apis, &with(&[CALLBACK])).await.1["error"],
