@@ -179,7 +179,7 @@ def patches(site: Site) -> None:
     # Path, field, new value, and the value after it is cleared.
     rows: list[tuple[str, str, object, object]] = [
         ("/groups/sales", "name", "Sales", ...),
-        ("/service-accounts/backup", "disabled", True, False),
+        ("/service-accounts/backup", "disabled", True, ...),
         ("/users/dee", "full_name", "Dee Dee", ...),
         ("/apps/wiki", "display_name", "Handbook", None),
         ("/apps/wiki", "logout_uris", ["https://wiki.test/out"], []),

@@ -428,7 +428,7 @@ def is_expected(row: Row, caller: str, response: Response) -> bool:
     if not row.allows(caller):
         if caller in USER and response.status == 404:
             # This user cannot see every object.
-            return response.json()["reason"] == "GROUP_NOT_FOUND"
+            return bool(response.json()["reason"] == "GROUP_NOT_FOUND")
         return response.status == 403
     if row.fails:
         return response.status >= 400 and response.json().get("reason", FAILED_TEST) == row.fails

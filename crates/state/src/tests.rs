@@ -150,7 +150,6 @@ fn create_admin_client() -> Operation {
         kind: ObjectKind::Service,
         edits: vec![
             AttributeEdit::username(&username(ADMIN_CLIENT)),
-            AttributeEdit::full_name(&FullName::parse("Deploy").expect("valid")),
             AttributeEdit::set(CALLS_API, AttributeValue::Text(admin_api::ID.to_string())),
         ],
         verifier: None,
