@@ -7,7 +7,10 @@ use quorid_formats::SERVICE;
 use super::attribute::{API_ADDRESS, CALLS_API, CLIENT_ALIAS};
 use crate::{
     Error, ErrorKind, Result,
-    model::{names, names::{Names, single_value}},
+    model::{
+        names,
+        names::{Names, single_value},
+    },
 };
 
 /// Finds an app, an API or an M2M app by its name. Fails for other accounts.
