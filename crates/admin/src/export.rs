@@ -50,7 +50,7 @@ pub trait Sink {
     fn warn(&mut self, warning: &str);
 }
 
-/// What an LDIF export contains.
+/// The content of an LDIF export.
 pub struct Counts {
     /// Number of users and service accounts.
     pub accounts: u64,

@@ -25,7 +25,7 @@ use crate::{
     model::{names::Names, schema},
 };
 
-/// What the conversion needs to know about the directory.
+/// Directory data that the conversion needs.
 pub(super) struct Converter<'a> {
     client: &'a Client,
     names: Names,

@@ -23,9 +23,9 @@ use super::requirement::WITHOUT_SSO;
 
 /// A requirement for the logins of some users. It may or may not be set.
 pub struct Policy {
-    /// What the policy requires.
+    /// The policy's requirement.
     pub requirement: LoginRequirement,
-    /// Whom it applies to.
+    /// Its target.
     pub scope: Scope,
 }
 

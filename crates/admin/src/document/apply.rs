@@ -23,7 +23,7 @@ const FOREIGN_FILE_WARNING: &str = "was exported from another cluster, so anythi
 /// Options of a run.
 #[derive(Clone, Copy)]
 pub struct Options<'a> {
-    /// What the run does with the differences.
+    /// The run's handling of the differences.
     pub mode: Mode<'a>,
     /// Whether owned objects are deleted if no document has them.
     pub prunes: bool,
@@ -35,7 +35,7 @@ pub struct Options<'a> {
     pub now: SystemTime,
 }
 
-/// What a run does with the differences.
+/// A run's handling of the differences.
 #[derive(Clone, Copy)]
 pub enum Mode<'a> {
     /// Removes them.

@@ -48,7 +48,7 @@ impl Input for Reader<'static> {
     }
 }
 
-/// What is done with a file.
+/// The operation to perform with a file.
 #[derive(Clone, Debug)]
 pub enum Action {
     /// Creates its accounts and groups.

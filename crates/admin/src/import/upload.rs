@@ -49,7 +49,7 @@ pub struct Upload {
     pub schema: Schema,
 }
 
-/// What is known about a file before it is imported.
+/// Facts about a file, gathered before it is imported.
 #[derive(Debug, Default)]
 pub struct Survey {
     /// Warnings about the options for its columns.

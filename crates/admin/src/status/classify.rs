@@ -1,4 +1,4 @@
-//! What a gRPC error means for a client of the JSON API.
+//! The meaning of a gRPC error for a client of the JSON API.
 
 use http::StatusCode;
 use quorid_api::Reason;

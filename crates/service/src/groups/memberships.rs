@@ -121,7 +121,7 @@ impl Groups<'_> {
 #[derive(Default)]
 struct Page {
     runs: Vec<MemberRun>,
-    /// Estimated size of the response.
+    /// Size of the response, as an estimate.
     bytes: usize,
 }
 

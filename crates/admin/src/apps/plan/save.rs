@@ -36,7 +36,7 @@ use crate::{
 /// Beginning of the description of an unfinished account.
 const UNFINISHED: &str = "App whose creation is not finished:";
 
-/// What a request expects of the app's name, and how it treats stored lists.
+/// A request's expectation about the app's name, and its treatment of stored lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
     /// Creates an app whose name is free.

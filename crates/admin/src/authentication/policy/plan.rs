@@ -31,9 +31,9 @@ pub enum Scope {
 
 /// A policy as the directory stores it before a change.
 pub struct Plan {
-    /// What the policy requires.
+    /// The policy's requirement.
     pub requirement: LoginRequirement,
-    /// Whom it applies to. A group or an app has its stored name, even if it was given by ID.
+    /// Its target. A group or an app has its stored name, even if it was given by ID.
     pub scope: Scope,
     /// Whether the policy was set when it was read.
     pub is_set: bool,

@@ -29,7 +29,7 @@ pub struct AdminAccess {
     pub origin: AccessOrigin,
 }
 
-/// What a client presented to get an admin access token.
+/// The login or credential with which a client got an admin access token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AccessOrigin {
     /// A user's login to the client.

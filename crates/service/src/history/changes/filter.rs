@@ -7,7 +7,7 @@ use quorid_directory::{
 
 use crate::{Reader, ServiceError};
 
-/// What a change has changed.
+/// The subject of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChangeSubject {
     /// An object of this kind.
@@ -16,7 +16,7 @@ pub enum ChangeSubject {
     Directory,
 }
 
-/// What has happened to an object. A change may be in several categories.
+/// The category of a change. A change may be in several.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChangeCategory {
     /// It was created.

@@ -116,7 +116,7 @@ struct ImportProgress {
     new_groups: Vec<(String, usize)>,
     /// Whether the import creates or changes anything.
     has_changes: bool,
-    /// What parsing has found, such as the columns that are ignored.
+    /// Findings of the parser, such as the columns that are ignored.
     survey: Survey,
     /// The file, until the import begins.
     upload: Option<UploadedImportFile>,
