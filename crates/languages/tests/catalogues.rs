@@ -98,6 +98,7 @@ fn source() -> String {
         "../web/templates",
         "../outbound/src",
         "../frontend/src",
+        "../admin/src",
     ];
     let files = folders
         .iter()
