@@ -13,7 +13,6 @@ pub(crate) mod app_attributes;
 pub mod apply;
 pub mod authors;
 mod calls;
-pub mod difference;
 mod directory;
 pub mod export;
 pub mod file;
@@ -27,6 +26,8 @@ mod secrets;
 mod site;
 mod targets;
 mod upload;
+
+pub use crate::reconcile::difference;
 
 /// JSON Schema of the file. A test generates it from [`Document`](file::Document).
 pub const SCHEMA: &str = include_str!("document/schema.json");

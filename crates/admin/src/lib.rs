@@ -32,6 +32,7 @@ pub mod model;
 mod patch;
 pub mod providers;
 pub mod provisioning;
+mod reconcile;
 pub mod site;
 pub mod sources;
 pub mod status;

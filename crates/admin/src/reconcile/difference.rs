@@ -44,12 +44,12 @@ pub struct Difference {
     /// Number of members of a group that is deleted.
     pub members: usize,
     /// The objects whose histories are searched for the cause. Empty for settings.
-    pub(super) histories: Vec<HistoryOf>,
+    pub(crate) histories: Vec<HistoryOf>,
 }
 
 impl Difference {
     /// The creation or the change of an object. `None` if the object exists and nothing changes.
-    pub(super) fn new(
+    pub(crate) fn new(
         kind: &'static str,
         name: &str,
         is_new: bool,
@@ -65,7 +65,7 @@ impl Difference {
     }
 
     /// The change of an existing object. `None` if nothing changes.
-    pub(super) fn changed(kind: &'static str, name: &str, changes: Vec<Change>) -> Option<Self> {
+    pub(crate) fn changed(kind: &'static str, name: &str, changes: Vec<Change>) -> Option<Self> {
         (!changes.is_empty()).then(|| Self {
             changes,
             ..Self::one_sided(Action::Change, kind, name)
@@ -73,13 +73,13 @@ impl Difference {
     }
 
     /// Adds an object whose history may show the cause.
-    pub(super) fn with_history(mut self, object: HistoryOf) -> Self {
+    pub(crate) fn with_history(mut self, object: HistoryOf) -> Self {
         self.histories.push(object);
         self
     }
 
     /// Creates the difference for something that only the file or only the directory has.
-    pub(super) fn one_sided(action: Action, kind: &'static str, name: &str) -> Self {
+    pub(crate) fn one_sided(action: Action, kind: &'static str, name: &str) -> Self {
         Self {
             kind,
             name: name.to_owned(),
