@@ -2,8 +2,10 @@
 
 use std::fmt;
 
-use quorid_api::proto::PropertyChange;
+use quorid_api::{Attribute, AttributeEdit, proto::PropertyChange};
 use serde::Serialize;
+
+use crate::model::names::{apply_edit, values};
 
 /// Maximum number of old or new values to display.
 const SHOWN_MAX: usize = 10;
@@ -32,6 +34,23 @@ impl Change {
             old: subtract(before, after),
             new: subtract(after, before),
         }
+    }
+
+    /// One change for each of the `stored` attributes that the edits affect.
+    pub(crate) fn from_edits(stored: &[Attribute], edits: &[AttributeEdit]) -> Vec<Self> {
+        let mut changes: Vec<Self> = Vec::new();
+        for name in edits.iter().map(|edit| &edit.attribute) {
+            if changes.iter().any(|change| change.name == *name) {
+                continue;
+            }
+            let before = values(stored, name);
+            let mut after = before.to_vec();
+            for edit in edits.iter().filter(|edit| edit.attribute == *name) {
+                apply_edit(&mut after, edit);
+            }
+            changes.push(Self::between(name, before, &after));
+        }
+        changes
     }
 
     /// A change whose values are not shown.

@@ -44,4 +44,5 @@ pub use self::{
     error::{Error, ErrorKind, Result},
     files::{Files, Pasted, trim_secret},
     local::client,
+    reconcile::Effect,
 };

@@ -18,16 +18,17 @@ use super::{
     export::Exporter,
     groups::AppGroups,
     message,
-    plan::{Intent, Mode, Outcome, Plan, Request, changed_meanwhile, save},
+    plan::{Intent, Mode, Plan, Request, changed_meanwhile, save},
     resource::Converter,
     spec::CheckedSpec,
     stored::{self, account_name, is_client},
 };
 use crate::{
-    Change, Error, Pasted, Result,
+    Change, Effect, Error, Pasted, Result,
     call::{Call, CallResult},
     convert,
     model::{names::Names, requests::find_account},
+    reconcile::difference::Difference,
     status::{CallError, RequestError},
 };
 
@@ -258,7 +259,7 @@ async fn answer_retry(
     if account.etag == change.version.etag() {
         let request = Request::new(spec, Intent::Modify(Mode::Replace), true);
         let client = call.client();
-        if save(request, &client, pasted).await?.plan.outcome() != Outcome::Unchanged {
+        if save(request, &client, pasted).await?.plan.effect() != Effect::Unchanged {
             return Err(reused().into());
         }
     }
@@ -271,28 +272,19 @@ fn reused() -> Error {
 }
 
 fn describe(plan: &Plan) -> proto::Plan {
-    let action = match plan.outcome() {
-        Outcome::Created => Some("create"),
-        Outcome::Changed => Some("change"),
-        Outcome::Unchanged => None,
-    };
-    let item = action.map(|action| proto::PlanItem {
-        action: action.to_owned(),
-        kind: "app".to_owned(),
-        name: plan.spec.name.clone(),
-        changes: plan.changes.iter().map(describe_change).collect(),
-        ..proto::PlanItem::default()
-    });
+    let is_new = plan.effect() == Effect::Created;
+    let changes = plan.changes.iter().map(describe_change).collect();
+    let difference = Difference::new("app", &plan.spec.name, is_new, changes);
     proto::Plan {
-        items: item.into_iter().collect(),
+        items: difference.iter().map(Into::into).collect(),
         warnings: plan.warnings.clone(),
         ..proto::Plan::default()
     }
 }
 
 /// Names a change by the field of `App` instead of the stored attribute, where there is one.
-fn describe_change(change: &Change) -> proto::PropertyChange {
-    let mut described = proto::PropertyChange::from(change.clone());
+fn describe_change(change: &Change) -> Change {
+    let mut described = change.clone();
     // The values of `open_to` are not those of the field `everybody`.
     if change.name != OPEN_TO
         && let Some(key) = spec_key(&change.name)

@@ -24,8 +24,8 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Account, AccountName, Attribute, AttributeEdit, Client, NewToken, Read, Reason,
-    SsoConfiguration, UpdateAccount, UpdateGroup,
+    Account, AccountName, AttributeEdit, Client, NewToken, Read, Reason, SsoConfiguration,
+    UpdateGroup,
 };
 use quorid_directory::{
     access::EVERYBODY,
@@ -50,12 +50,10 @@ use super::{
     warnings,
 };
 use crate::{
-    Change, Error, ErrorKind, Files, Result,
-    model::{
-        names::Names,
-        requests::{account_update, ensure_saml_key, new_service},
-    },
+    Change, Effect, Error, ErrorKind, Files, Result,
+    model::{names::Names, requests::ensure_saml_key},
     providers,
+    reconcile::Write,
 };
 
 /// Whether a command adds to the lists of an existing app, such as addresses and groups, or
@@ -96,8 +94,8 @@ pub struct Plan {
     /// Service account of the app; `None` if it does not exist yet.
     existing: Option<Account>,
     edits: Vec<AttributeEdit>,
-    /// Custom attributes that differ from the stored ones. Only [`save()`] sets any.
-    custom: Vec<Attribute>,
+    /// Edits of custom attributes. Only [`save()`] sets any.
+    custom: Vec<AttributeEdit>,
     names: Names,
     group_changes: GroupChanges,
     /// Called APIs that the same command registers, and claims of attributes that it adds.
@@ -114,17 +112,6 @@ pub struct Plan {
     pub needs_scope: bool,
     /// Hosts of the redirect URIs, if the app has a metadata document.
     pub redirect_hosts: Vec<String>,
-}
-
-/// Result of a command that registers or changes an app.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The service account is new.
-    Created,
-    /// The app existed, and some properties differ.
-    Changed,
-    /// Everything is as the spec says.
-    Unchanged,
 }
 
 /// An account whose groups are set. Only such an account may become usable.
@@ -231,7 +218,7 @@ impl Plan {
             .extend(warnings::for_request(&spec, account, &redirect_uris, &names, client).await?);
         warnings.extend_from_slice(&group_changes.warnings);
         let edits = stored.edits(&spec);
-        let mut changes = stored.changes(&edits);
+        let mut changes = Change::from_edits(&account.attributes, &edits);
         for change in &mut changes {
             make_readable(change, &names, client).await?;
         }
@@ -296,13 +283,9 @@ impl Plan {
                     .retain(|value| !is_planned(&edit.attribute, value));
                 was_empty || !edit.values.is_empty()
             });
-            self.update(
-                &client,
-                account.clone(),
-                edits,
-                self.custom_edits().collect(),
-            )
-            .await
+            let mut write = self.write(&account.id, edits);
+            write.edits.extend_from_slice(&self.custom);
+            self.send(write, account, &client).await
         } else {
             self.create(&client, is_planned).await
         }
@@ -344,13 +327,12 @@ impl Plan {
         scope_edits.retain(|edit| {
             is_api_already && edit.attribute == API_SCOPE && !edit.values.is_empty()
         });
-        let account = self
-            .update(client, account, scope_edits, Vec::new())
-            .await?;
+        let write = self.write(&account.id, scope_edits);
+        let account = self.send(write, &account, client).await?;
         // This precedes the removal of the groups, so that their members keep their sessions.
         if changes.opens_to_all {
-            let change = self.update_request(&account.id, vec![open_to_everybody()]);
-            client.update_account(change).await?;
+            let write = self.write(&account.id, vec![open_to_everybody()]);
+            write.send_service(client).await?;
         }
         update_groups(client, changes.access(&account.id, &self.names)).await?;
         update_groups(client, changes.grants(&self.names)).await?;
@@ -364,8 +346,8 @@ impl Plan {
         PreparedApp(account): PreparedApp,
         client: &Client,
     ) -> Result<RegisteredApp> {
-        let edits = self.edits_for(&account);
-        let updated = self.update(client, account, edits, Vec::new()).await;
+        let write = self.write(&account.id, self.edits_for(&account));
+        let updated = self.send(write, &account, client).await;
         let account = updated.map_err(|failure| self.interrupted(failure))?;
         self.register(account, client).await
     }
@@ -403,13 +385,13 @@ impl Plan {
             .map_err(|failure| self.interrupted(failure))
     }
 
-    /// The request for these edits. They use the default names of attributes, which it translates
+    /// The update with these edits. They use the default names of attributes, which it translates
     /// to the directory's current ones. `app` is an id or a name.
-    fn update_request(&self, app: &str, mut edits: Vec<AttributeEdit>) -> UpdateAccount {
+    fn write<'a>(&self, app: &'a str, mut edits: Vec<AttributeEdit>) -> Write<'a> {
         for edit in &mut edits {
             edit.attribute = self.names.actual(&edit.attribute).to_owned();
         }
-        account_update(AccountName::meant_by(app), edits)
+        Write::update(app, edits)
     }
 
     /// Adds to an error that the new service account exists, and how to resume.
@@ -435,37 +417,21 @@ impl Plan {
         client: &Client,
         omits: impl Fn(&str, &String) -> bool,
     ) -> Result<Account> {
-        let attributes = self.spec.attributes.iter().map(|(name, values)| Attribute {
-            name: self.names.actual(name).to_owned(),
-            values: values
-                .iter()
-                .filter(|value| !omits(name, value))
-                .cloned()
-                .collect(),
+        let edits = self.spec.attributes.iter().map(|(name, values)| {
+            let values = values.iter().filter(|value| !omits(name, value));
+            AttributeEdit::replace(name, values.cloned())
         });
-        let attributes = attributes
-            .chain(self.custom.iter().cloned())
-            .filter(|attribute| !attribute.values.is_empty());
-        let new = new_service(&self.spec.name, attributes.collect());
-        let mut account = client.create_account(new).await?;
-        self.names.normalize(&mut account.attributes);
-        Ok(account)
+        let mut write = self.write(&self.spec.name, edits.collect());
+        write.is_new = true;
+        write.edits.extend_from_slice(&self.custom);
+        self.send(write, &Account::default(), client).await
     }
 
-    /// Sends edits of built-in and of custom attributes, if there are any.
-    async fn update(
-        &self,
-        client: &Client,
-        account: Account,
-        edits: Vec<AttributeEdit>,
-        custom_edits: Vec<AttributeEdit>,
-    ) -> Result<Account> {
-        let mut change = self.update_request(&account.id, edits);
-        change.edits.extend(custom_edits);
-        if change.edits.is_empty() {
-            return Ok(account);
-        }
-        let mut account = client.update_account(change).await?;
+    /// Sends a write, and returns the account as it is afterwards.
+    async fn send(&self, write: Write<'_>, before: &Account, client: &Client) -> Result<Account> {
+        let Some(mut account) = write.send_service(client).await? else {
+            return Ok(before.clone());
+        };
         self.names.normalize(&mut account.attributes);
         Ok(account)
     }
@@ -482,14 +448,9 @@ impl Plan {
     }
 
     /// The effect of executing the plan.
-    pub fn outcome(&self) -> Outcome {
-        if self.existing.as_ref().is_none_or(is_unfinished) {
-            Outcome::Created
-        } else if self.changes.is_empty() {
-            Outcome::Unchanged
-        } else {
-            Outcome::Changed
-        }
+    pub fn effect(&self) -> Effect {
+        let is_new = self.existing.as_ref().is_none_or(is_unfinished);
+        Effect::new(is_new, !self.changes.is_empty())
     }
 }
 

@@ -23,7 +23,8 @@ use quorid_directory::{
 use quorid_presets::{PRESETS, SAML_PRESETS, SsoAppPreset, is_plain_name, plain_address};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::tokens::{claim_name, syntax_of};
+pub(crate) use self::tokens::claim_name;
+use self::tokens::syntax_of;
 pub use self::{flags::Flags, saml::SamlSpec};
 use super::{
     attribute::{

@@ -16,9 +16,7 @@ use crate::{
 
 /// The table of a stored app, without the built-in attributes in `omitted`.
 pub(crate) fn read(app: &Account, schema: &Schema, omitted: &[&str]) -> Attributes {
-    let stored = app.attributes.iter();
-    let stored = stored.map(|attribute| (&attribute.name, &attribute.values));
-    attributes_table(schema, stored, &|name| {
+    attributes_table(schema, &app.attributes, &|name| {
         KEYED_ATTRIBUTES.contains(&name) || omitted.contains(&name)
     })
 }

@@ -144,7 +144,7 @@ impl Progress for Response {
     fn done(&mut self, difference: &Difference, secret: Option<&str>) -> Result {
         self.plan.items.push(PlanItem {
             client_secret: secret.unwrap_or_default().to_owned(),
-            ..item(difference)
+            ..difference.into()
         });
         Ok(())
     }
@@ -152,7 +152,7 @@ impl Progress for Response {
     fn failed(&mut self, difference: &Difference, error: Error) -> Result {
         self.plan.items.push(PlanItem {
             error: error.message,
-            ..item(difference)
+            ..difference.into()
         });
         Ok(())
     }
@@ -165,14 +165,14 @@ impl Progress for Response {
 impl Report for Response {
     fn found(&mut self, finding: Finding<'_>) -> Result {
         match finding {
-            Finding::Planned(difference) => self.plan.items.push(item(difference)),
-            Finding::Kept(difference) => self.plan.leftovers.push(item(difference)),
+            Finding::Planned(difference) => self.plan.items.push(difference.into()),
+            Finding::Kept(difference) => self.plan.leftovers.push(difference.into()),
             Finding::Drift {
                 difference,
                 cause,
                 is_leftover,
             } => {
-                let mut item = item(difference);
+                let mut item = PlanItem::from(difference);
                 item.last_change = cause.map(|change| LastChange {
                     revision: change.revision,
                     time: change.time,
@@ -188,16 +188,5 @@ impl Report for Response {
             Finding::UnknownEffects(error) => self.omit_effects(&error),
         }
         Ok(())
-    }
-}
-
-fn item(difference: &Difference) -> PlanItem {
-    PlanItem {
-        action: difference.action.verb().to_owned(),
-        kind: difference.kind.to_owned(),
-        name: difference.name.clone(),
-        changes: difference.changes.iter().cloned().map(Into::into).collect(),
-        member_count: difference.members as u64,
-        ..PlanItem::default()
     }
 }

@@ -82,9 +82,9 @@ pub(super) struct StoredObject {
     pub(super) id: String,
     pub(super) etag: String,
     pub(super) name: String,
-    /// By their names on the server. References are names in a `Directory`, but ids in a
-    /// `DeletedObject`.
-    pub(super) attributes: BTreeMap<String, Vec<String>>,
+    /// With their names on the server. In a `Directory`, they are sorted, and references are
+    /// names. In a `DeletedObject`, references are ids.
+    pub(super) attributes: Vec<Attribute>,
 }
 
 impl StoredObject {
@@ -147,14 +147,11 @@ impl DeletedObject {
                     ),
                     Some(Object::Account(_)) | None => return Ok(None),
                 };
-                let attributes = attributes
-                    .into_iter()
-                    .map(|attribute| (attribute.name, attribute.values));
                 let stored = StoredObject {
                     id,
                     etag: String::new(),
                     name,
-                    attributes: attributes.collect(),
+                    attributes,
                 };
                 Ok(Some(Self { kind, stored }))
             });
@@ -182,15 +179,13 @@ impl Directory {
                 let username = account.map(|account| &account.login_name);
                 by_id.get(id).copied().or(username).cloned()
             };
-            let mut resolved = BTreeMap::new();
-            for Attribute { name, values } in attributes {
-                let values: Vec<String> = if schema.by_name(name).is_ok_and(is_reference) {
-                    values.iter().filter_map(name_of).collect()
-                } else {
-                    values.clone()
-                };
-                resolved.insert(name.clone(), values);
+            let mut resolved = attributes.to_vec();
+            for Attribute { name, values } in &mut resolved {
+                if schema.by_name(name).is_ok_and(is_reference) {
+                    *values = values.iter().filter_map(name_of).collect();
+                }
             }
+            resolved.sort_by(|left, right| left.name.cmp(&right.name));
             resolved
         };
         let mut objects = BTreeMap::new();
@@ -233,7 +228,7 @@ impl Directory {
         }
         let is_group = |row: &SchemaAttribute| row.syntax == AttributeSyntax::GroupReference;
         let objects = self.objects.values_mut();
-        for (name, values) in objects.flat_map(|stored| &mut stored.attributes) {
+        for Attribute { name, values } in objects.flat_map(|stored| &mut stored.attributes) {
             if self.schema.by_name(name).is_ok_and(is_group) {
                 for value in values
                     .iter_mut()
@@ -270,10 +265,7 @@ impl Directory {
         object: &'a StoredObject,
         attribute: AttributeNumber,
     ) -> &'a [String] {
-        object
-            .attributes
-            .get(self.names.by_number(attribute))
-            .map_or(&[], Vec::as_slice)
+        self.names.values(&object.attributes, attribute)
     }
 
     pub(super) fn get(&self, kind: Kind, name: &str) -> Option<&StoredObject> {
@@ -304,7 +296,7 @@ impl Directory {
 }
 
 pub(super) fn is_reference(row: &SchemaAttribute) -> bool {
-    [AttributeSyntax::Reference, AttributeSyntax::GroupReference].contains(&row.syntax)
+    row.syntax.is_reference()
 }
 
 /// The built-in name of an attribute; empty for a custom attribute.

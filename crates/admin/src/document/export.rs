@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorid_api::{Client, Read, Setting};
+use quorid_api::{Attribute, Client, Read, Setting};
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE,
     SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
@@ -219,24 +219,24 @@ fn attributes(
     stored: &StoredObject,
     has_key: &dyn Fn(&str) -> bool,
 ) -> Attributes {
-    attributes_table(&directory.schema, stored.attributes.iter(), has_key)
+    attributes_table(&directory.schema, &stored.attributes, has_key)
 }
 
-/// Like [`attributes`], for these names and values.
-pub(super) fn attributes_table<'a>(
+/// Like [`attributes`], for any list of attributes.
+pub(super) fn attributes_table(
     schema: &Schema,
-    stored: impl Iterator<Item = (&'a String, &'a Vec<String>)>,
+    stored: &[Attribute],
     has_key: &dyn Fn(&str) -> bool,
 ) -> Attributes {
-    let listed = stored.filter_map(|(name, texts)| {
+    let listed = stored.iter().filter_map(|Attribute { name, values }| {
         let row = schema
             .by_name(name)
             .ok()
             .filter(|row| is_allowed_in_attributes_table(row) && !has_key(builtin_name(row)))?;
-        let values = match texts.as_slice() {
+        let values = match values.as_slice() {
             [text] if row.syntax == AttributeSyntax::Flag => Values::Flag(is_true(text)),
             [text] if row.values_max == 1 => Values::Text(text.clone()),
-            _ => Values::List(texts.clone()),
+            _ => Values::List(values.clone()),
         };
         Some((name.clone(), values))
     });

@@ -41,10 +41,7 @@ use super::{
     object::Object,
     plan::Progress,
 };
-use crate::{
-    Change, Error, ErrorKind, Result, groups::members::add_members,
-    model::requests::ensure_saml_key,
-};
+use crate::{Change, Error, ErrorKind, Result, model::requests::ensure_saml_key, reconcile::Write};
 
 /// Baseline key for the object's name at the source.
 const NAME: &str = "name";
@@ -300,7 +297,7 @@ impl<'a> Migration<'a> {
         Ok(())
     }
 
-    /// Adds members one at a time, so that a cycle of roles fails only one of them.
+    /// Adds the planned members. A cycle of roles fails only one of them.
     async fn add_members<P: Progress>(
         &self,
         members: &[MemberChanges],
@@ -312,14 +309,16 @@ impl<'a> Migration<'a> {
             if matched.is_skipped() {
                 continue;
             }
-            for member in self.members_to_add(group, &members[index].add) {
-                let context = format!("its member `{}` is missing", members::name(&member));
-                if let Err(error) = add_members(client, matched.id_or_name(), vec![member]).await {
-                    progress.failed(
-                        &Difference::one_sided(Action::Change, "group", &matched.name),
-                        tolerate_record_error(error.into())?.context(&context),
-                    )?;
-                }
+            let added = self.members_to_add(group, &members[index].add);
+            let write = Write::update(matched.id_or_name(), Vec::new());
+            let saved = write
+                .send_with_members(client, added.clone(), false)
+                .await?;
+            let difference = Difference::one_sided(Action::Change, "group", &matched.name);
+            for (member, error) in saved.rejected {
+                let name = members::name(&added.add[member]);
+                let context = format!("its member `{name}` is missing");
+                progress.failed(&difference, error.context(&context))?;
             }
         }
         Ok(())

@@ -2,22 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorid_api::{AccountName, Attribute, Client, GroupName, Password};
-use quorid_directory::{AttributeSyntax, ObjectKind, Schema, SchemaAttribute};
+use quorid_api::{Attribute, AttributeEdit, Client, Password};
+use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
 
 use super::{
-    directory::{
-        Directory, Kind, StoredObject, builtin_name, is_allowed_in_attributes_table, is_reference,
-    },
+    directory::{Directory, Kind, StoredObject, builtin_name, is_allowed_in_attributes_table},
     members::Members,
 };
 use crate::{
     Change, Error, Result,
-    model::{
-        entry::Attributes,
-        names::name_key,
-        requests::{account_update, group_update, new_group, new_service, replace_or_clear},
-    },
+    model::entry::Attributes,
+    reconcile::{Equality, Spec, Write},
 };
 
 /// Attributes that are kept unless the file sets them: an account may have been disabled in an
@@ -46,7 +41,7 @@ pub(super) struct Object {
 
 /// A stored attribute that the object's entry leaves out.
 pub(super) struct OmittedAttribute<'a> {
-    pub(super) name: &'a String,
+    pub(super) stored: &'a Attribute,
     /// Whether it keeps its values. Otherwise it is removed.
     pub(super) is_kept: bool,
 }
@@ -147,7 +142,8 @@ impl Object {
         stored: Option<&'a StoredObject>,
     ) -> impl Iterator<Item = OmittedAttribute<'a>> {
         let current = stored.into_iter().flat_map(|stored| &stored.attributes);
-        current.filter_map(|(name, values)| {
+        current.filter_map(|stored| {
+            let name = &stored.name;
             let definition = schema.by_name(name).ok()?;
             let builtin = builtin_name(definition);
             let is_set_by_entry =
@@ -155,42 +151,36 @@ impl Object {
             if is_set_by_entry || !is_allowed_in_attributes_table(definition) {
                 return None;
             }
-            let has_value = !comparable(definition, Some(values)).is_empty();
+            let is_unset = Equality::Normalized.holds(schema, stored, &[], &[]);
             let is_kept = !self.removes_omitted || KEPT.contains(&builtin);
-            has_value.then_some(OmittedAttribute { name, is_kept })
+            (!is_unset).then_some(OmittedAttribute { stored, is_kept })
         })
     }
 
-    /// The attributes that differ, with their new values.
-    pub(super) fn changes(&self, schema: &Schema, stored: Option<&StoredObject>) -> Vec<Attribute> {
-        let removed = self
-            .omitted(schema, stored)
-            .filter(|omitted| !omitted.is_kept);
-        let names: BTreeSet<_> = self
-            .attributes
-            .keys()
-            .chain(removed.map(|omitted| omitted.name))
+    /// The edits of the attributes that differ, sorted by name.
+    pub(super) fn edits(
+        &self,
+        schema: &Schema,
+        stored: Option<&StoredObject>,
+    ) -> Vec<AttributeEdit> {
+        let mut attributes = self.attributes.clone();
+        for omitted in self.omitted(schema, stored) {
+            if !omitted.is_kept {
+                attributes.insert(omitted.stored.name.clone(), Vec::new());
+            }
+        }
+        let attributes: Vec<_> = attributes
+            .into_iter()
+            .map(|(name, values)| Attribute { name, values })
             .collect();
-        let differing = names.into_iter().filter_map(|name| {
-            let definition = schema.by_name(name).ok()?;
-            let values = self.attributes.get(name);
-            let stored_values = stored.and_then(|stored| stored.attributes.get(name));
-            let differs = comparable(definition, values) != comparable(definition, stored_values);
-            differs.then(|| Attribute {
-                name: name.clone(),
-                values: values.cloned().unwrap_or_default(),
-            })
-        });
-        differing.collect()
+        let current = stored.map_or(&[][..], |stored| &stored.attributes);
+        Spec::new(schema, Equality::Normalized, &attributes).edits(current, &[])
     }
 
     /// The old and new values of the attributes that differ.
     pub(super) fn describe(&self, schema: &Schema, stored: Option<&StoredObject>) -> Vec<Change> {
-        let change = |Attribute { name, values }: &Attribute| {
-            let before = stored.and_then(|stored| stored.attributes.get(name));
-            Change::between(name, before.map_or(&[], Vec::as_slice), values)
-        };
-        self.changes(schema, stored).iter().map(change).collect()
+        let current = stored.map_or(&[][..], |stored| &stored.attributes);
+        Change::from_edits(current, &self.edits(schema, stored))
     }
 
     /// [Sends](Self::send) all attributes that differ.
@@ -200,8 +190,7 @@ impl Object {
         schema: &Schema,
         stored: Option<&StoredObject>,
     ) -> Result {
-        self.send(client, stored, self.changes(schema, stored))
-            .await
+        self.send(client, stored, self.edits(schema, stored)).await
     }
 
     /// Creates or changes the object in one request, which fails if somebody has changed it since
@@ -210,58 +199,13 @@ impl Object {
         &self,
         client: &Client,
         stored: Option<&StoredObject>,
-        mut attributes: Vec<Attribute>,
+        edits: Vec<AttributeEdit>,
     ) -> Result {
-        let Some(stored) = stored else {
-            attributes.retain(|attribute| !attribute.values.is_empty());
-            match self.kind {
-                Kind::Group => {
-                    let group = new_group(&self.name, attributes);
-                    client.create_group(group).await?;
-                }
-                Kind::Service => {
-                    let service = new_service(&self.name, attributes);
-                    client.create_account(service).await?;
-                }
-            }
-            return Ok(());
-        };
-        if attributes.is_empty() {
-            return Ok(());
-        }
-        let edit = |attribute: Attribute| replace_or_clear(&attribute.name, attribute.values);
-        let edits = attributes.into_iter().map(edit).collect();
+        let mut write = Write::new(&self.name, stored.map(|stored| stored.id.as_str()), edits);
+        write.etag = stored.map(|stored| stored.etag.as_str());
         match self.kind {
-            Kind::Group => {
-                let mut change = group_update(GroupName::meant_by(&stored.id), edits);
-                change.etag = Some(stored.etag.clone());
-                client.update_group(change).await?;
-            }
-            Kind::Service => {
-                let mut change = account_update(AccountName::meant_by(&stored.id), edits);
-                change.etag = Some(stored.etag.clone());
-                client.update_account(change).await?;
-            }
+            Kind::Group => write.send_group(client).await.map(drop),
+            Kind::Service => write.send_service(client).await.map(drop),
         }
-        Ok(())
     }
-}
-
-/// Normalizes values for comparison, ignoring order. A false flag equals no value.
-fn comparable(definition: &SchemaAttribute, texts: Option<&Vec<String>>) -> BTreeSet<String> {
-    let texts = texts
-        .into_iter()
-        .flatten()
-        .filter(|text| definition.syntax != AttributeSyntax::Flag || *text != "false");
-    let normal = |text: &String| {
-        if is_reference(definition) {
-            name_key(text)
-        } else {
-            definition
-                .syntax
-                .parse(text)
-                .map_or_else(|_| text.clone(), |value| value.to_string())
-        }
-    };
-    texts.map(normal).collect()
 }

@@ -16,7 +16,7 @@ mod rules;
 use std::{collections::BTreeSet, time::SystemTime};
 
 use quorid_api::{
-    Account, Attribute, Client, Error as ApiError, MemberChanges, MemberName, Reason,
+    Account, AttributeEdit, Client, Error as ApiError, MemberChanges, MemberName, Reason,
 };
 use quorid_directory::{Schema, provisioning::Protocol};
 
@@ -31,10 +31,10 @@ use super::{
     site, targets,
 };
 use crate::{
-    Change, Error, Files, Result,
+    Change, Effect, Error, Files, Result,
     apps::{
         batch::Batch,
-        plan::{Mode, Outcome, PlannedNames},
+        plan::{Mode, PlannedNames},
     },
     groups::members::{add_members, change_members},
     model::names::name_key,
@@ -210,7 +210,7 @@ impl<'a> Plan<'a> {
 
         let app = spec
             .app(&self.apps)
-            .filter(|app| stored.is_none() || app.outcome() == Outcome::Changed);
+            .filter(|app| stored.is_none() || app.effect() == Effect::Updated);
         let mut changes = object.describe(&self.schema, stored);
         if let Some(provider) = &spec.provider {
             changes.extend_from_slice(&provider.changes);
@@ -359,10 +359,10 @@ impl<'a> Plan<'a> {
                 continue;
             }
             let stored = object.stored(&self.directory);
-            let mut changes = self.without_references(object.changes(&self.schema, stored));
-            changes.retain(|change| !added.contains(&change.name));
+            let mut edits = self.without_references(object.edits(&self.schema, stored));
+            edits.retain(|edit| !added.contains(&edit.attribute));
             object
-                .send(&client, stored, changes)
+                .send(&client, stored, edits)
                 .await
                 .map_err(|error| error.context(&object.place))?;
         }
@@ -435,8 +435,8 @@ impl<'a> Plan<'a> {
                 if let Some(provider) = &step.spec.provider {
                     return provider.send(client).await;
                 }
-                let changes = self.without_references(object.changes(&self.schema, stored));
-                object.send(client, stored, changes).await?;
+                let edits = self.without_references(object.edits(&self.schema, stored));
+                object.send(client, stored, edits).await?;
                 if let Some(request) = step.secrets.addition(&object.name, object.secret.as_ref()) {
                     client.import_client_secret_with(request).await?;
                 }
@@ -548,12 +548,12 @@ impl<'a> Plan<'a> {
             .await
     }
 
-    /// Drops the changes that set a reference, whose object may not exist yet.
-    fn without_references(&self, mut changes: Vec<Attribute>) -> Vec<Attribute> {
-        changes.retain(|change| {
-            change.values.is_empty() || !self.schema.by_name(&change.name).is_ok_and(is_reference)
+    /// Drops the edits that set a reference, whose object may not exist yet.
+    fn without_references(&self, mut edits: Vec<AttributeEdit>) -> Vec<AttributeEdit> {
+        edits.retain(|edit| {
+            edit.values.is_empty() || !self.schema.by_name(&edit.attribute).is_ok_and(is_reference)
         });
-        changes
+        edits
     }
 }
 

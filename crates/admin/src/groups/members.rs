@@ -14,7 +14,19 @@ pub async fn change_members(
     group: &str,
     members: MemberChanges,
 ) -> Result<(), ApiError> {
-    change_members_as(client, "", group, members).await
+    for MemberChanges { add, remove } in parts(members, NAMES_BYTES_MAX) {
+        if !add.is_empty() || !remove.is_empty() {
+            let request = ChangeMembers {
+                group: GroupName::meant_by(group),
+                etag: None,
+                add,
+                remove,
+                request_id: None,
+            };
+            client.change_members(request).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Like [`change_members`], for additions only.
@@ -25,30 +37,6 @@ pub(crate) async fn add_members(
 ) -> Result<(), ApiError> {
     let remove = Vec::new();
     change_members(client, group, MemberChanges { add, remove }).await
-}
-
-/// Like [`change_members`], on behalf of `origin`, a source such as `import:hr`. A membership
-/// records who added it, so a member that `origin` removes stays if someone else has added it too.
-/// An empty `origin` makes an ordinary change.
-pub(crate) async fn change_members_as(
-    client: &Client,
-    origin: &str,
-    group: &str,
-    members: MemberChanges,
-) -> Result<(), ApiError> {
-    for MemberChanges { add, remove } in parts(members, NAMES_BYTES_MAX) {
-        if !add.is_empty() || !remove.is_empty() {
-            let request = ChangeMembers {
-                group: GroupName::meant_by(group),
-                etag: None,
-                add,
-                remove,
-                request_id: None,
-            };
-            client.change_members_as(origin, request).await?;
-        }
-    }
-    Ok(())
 }
 
 /// Splits changes of a group's members into batches with at most `bytes_max` bytes of names, but at

@@ -175,6 +175,6 @@ pub(crate) fn numbered(
     known.collect()
 }
 
-fn parse(schema: &Schema, text: &str) -> Result<MemberRule> {
+pub(crate) fn parse(schema: &Schema, text: &str) -> Result<MemberRule> {
     MemberRule::parse(schema, text).map_err(|why| Error::invalid(why.to_string()))
 }

@@ -3,11 +3,8 @@
 //! A *line* is the record of one account in the file. A *reference* is an attribute that names
 //! another account, such as `manager`. A `row` is the schema's definition of an attribute.
 
-use std::collections::BTreeSet;
-
 use quorid_api::{
     Account, AccountName, Attribute, AttributeEdit, Password, PasswordChange, UpdateAccount,
-    proto::ReferencedAccount,
 };
 use quorid_directory::{
     AttributeSyntax, DISABLED, HOLDS, SECOND_FACTORS, Schema, SchemaAttribute, is_true,
@@ -17,7 +14,10 @@ use quorid_formats::{
     account::{POSIX_NUMBER_NAME, ParsedAccount},
 };
 
-use crate::model::names::{has_attribute, values};
+use crate::{
+    model::names::{has_attribute, values},
+    reconcile::{Equality, Spec},
+};
 
 /// Changes that give an account the values of its line in an import file.
 #[derive(Debug, Default)]
@@ -34,43 +34,20 @@ impl AccountDiff {
     /// have changed it, and a user who has set up a passkey instead gets no password.
     /// `replaces_password` overrides both.
     pub(super) fn new(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
-        let is_same = |requested: &Attribute| account_has(schema, account, requested);
-        Self::compare(schema, account, line, &line.cleared, is_same)
+        Self::compare(schema, Equality::Key, account, line, &line.cleared)
     }
 
-    /// Like [`new`](Self::new), but also compares the case and order of values, and clears the
-    /// attributes in `cleared` instead of those in the line.
-    pub(super) fn exact(
+    /// Like [`new`](Self::new), but clears `cleared` instead of what the line clears.
+    pub(super) fn compare(
         schema: &Schema,
+        equality: Equality,
         account: &Account,
         line: &ParsedAccount,
         cleared: &[String],
     ) -> Self {
-        let is_same = |requested: &Attribute| {
-            is_stored(schema, &account.attributes, &account.referenced, requested)
-        };
-        Self::compare(schema, account, line, cleared, is_same)
-    }
-
-    fn compare(
-        schema: &Schema,
-        account: &Account,
-        line: &ParsedAccount,
-        cleared: &[String],
-        is_same: impl Fn(&Attribute) -> bool,
-    ) -> Self {
-        let edits = line
-            .attributes
-            .iter()
-            .filter(|requested| !is_same(requested));
-        let edits = edits
-            .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()));
-        let assigns = line.assign_posix_number && !has_posix_number(account);
-        let assigned = assigns.then(|| AttributeEdit::assign(POSIX_NUMBER_NAME));
-        let removals = cleared
-            .iter()
-            .filter(|name| has_attribute(&account.attributes, name))
-            .map(|name| AttributeEdit::clear(name));
+        let mut spec = Spec::new(schema, equality, &line.attributes);
+        spec.cleared = cleared;
+        spec.assigns_posix_number = line.assign_posix_number;
         Self {
             login_name: Some(&line.login_name)
                 .filter(|name| !name.is_empty() && !is_username(account, name))
@@ -80,7 +57,7 @@ impl AccountDiff {
                 .clone()
                 .or_else(|| derived_full_name(account, line, cleared))
                 .filter(|name| !is_full_name(account, name)),
-            edits: edits.chain(assigned).chain(removals).collect(),
+            edits: spec.edits(&account.attributes, &account.referenced),
             password: password_change(schema, account, line, cleared),
         }
     }
@@ -240,79 +217,15 @@ fn equals_normalized(syntax: AttributeSyntax, text: &str, stored: &str) -> bool 
     value.is_ok_and(|value| value.as_text() == Some(stored))
 }
 
-/// Like [`has_values`], for an account.
+/// Whether an account has the requested values of an attribute, in any order and spelling.
 pub(super) fn account_has(schema: &Schema, account: &Account, requested: &Attribute) -> bool {
-    has_values(schema, &account.attributes, &account.referenced, requested)
-}
-
-/// Whether writing an attribute would change nothing, not even the case or the order of its values.
-/// References to accounts or groups are the exception: [`has_values`] compares them.
-pub(super) fn is_stored(
-    schema: &Schema,
-    stored: &[Attribute],
-    referenced: &[ReferencedAccount],
-    requested: &Attribute,
-) -> bool {
-    let current = values(stored, &requested.name);
-    if current == requested.values {
-        return true;
-    }
-    let Ok(row) = schema.by_name(&requested.name) else {
-        return false;
-    };
-    if row.syntax.is_reference() {
-        return has_values(schema, stored, referenced, requested);
-    }
-    // Compare the values in order, in normal form and without duplicates.
-    let mut keys = BTreeSet::new();
-    let mut normalized = Vec::new();
-    for text in &requested.values {
-        let Ok(value) = row.syntax.parse(text) else {
-            return false;
-        };
-        if keys.insert(row.syntax.key(&value)) {
-            normalized.push(row.syntax.fold(&value.to_string()));
-        }
-    }
-    current
-        .iter()
-        .map(|text| row.syntax.fold(text))
-        .eq(normalized)
+    let stored = values(&account.attributes, &requested.name);
+    Equality::Key.holds(schema, requested, stored, &account.referenced)
 }
 
 /// The key under which all spellings of a value are equal. `None` if the value is invalid.
 pub(super) fn value_key(row: &SchemaAttribute, text: &str) -> Option<Vec<u8>> {
     Some(row.syntax.folded_key(&row.syntax.parse(text).ok()?))
-}
-
-/// Whether an object has exactly the requested values of an attribute, in any order. `referenced`
-/// has the ids and usernames of the accounts that the `stored` attributes refer to.
-pub(super) fn has_values(
-    schema: &Schema,
-    stored: &[Attribute],
-    referenced: &[ReferencedAccount],
-    requested: &Attribute,
-) -> bool {
-    let Ok(attribute) = schema.by_name(&requested.name) else {
-        return false;
-    };
-    // A reference is stored as an id, but a line may give the username. Compare both as ids.
-    let key = |text: &String| {
-        let value = attribute.syntax.parse(text).ok()?;
-        let mut referenced = referenced.iter();
-        let has_this_username = |referenced: &&ReferencedAccount| {
-            referenced.attribute == requested.name
-                && value.as_text() == Some(&referenced.login_name)
-        };
-        let value = match referenced.find(has_this_username) {
-            Some(account) => attribute.syntax.parse(&account.id).ok()?,
-            None => value,
-        };
-        Some(attribute.syntax.folded_key(&value))
-    };
-    let keys = |values: &[String]| values.iter().map(key).collect::<BTreeSet<_>>();
-    let stored = stored.iter().find(|stored| stored.name == requested.name);
-    stored.is_some_and(|stored| keys(&stored.values) == keys(&requested.values))
 }
 
 #[cfg(test)]

@@ -7,28 +7,24 @@ use std::{collections::HashSet, pin::pin};
 
 use futures_util::{StreamExt as _, stream};
 use quorid_api::{
-    AccountName, Attribute, AttributeEdit, Group, GroupName, MemberChanges, MemberName, NewGroup,
-    Read, UpdateGroup,
+    AccountName, Attribute, Client, Group, GroupName, MemberChanges, MemberName, Read,
 };
 use quorid_formats::{
-    account::{POSIX_NUMBER_NAME, is_automatic_number},
+    account::is_automatic_number,
     entries::{LdifGroup, stored_username},
     groups::ParsedGroup,
 };
 
 use super::{
     Import,
-    difference::has_values,
     ledger::content_hash,
-    report::{Effect, GROUP, ImportResult, Recorder, Rejection, Report},
+    report::{GROUP, ImportResult, Recorder, Rejection, Report},
 };
 use crate::{
     Error, Result, convert,
-    groups::members::{NAMES_BYTES_MAX, parts},
-    model::{
-        names::{has_attribute, single_value},
-        requests::{find_group, group_update, new_group},
-    },
+    groups::members::NAMES_BYTES_MAX,
+    model::{names::single_value, requests::find_group},
+    reconcile::{Equality, Spec, Write},
 };
 
 /// A group after its first request.
@@ -61,22 +57,6 @@ impl Member {
         match self {
             Self::Account(name) => MemberName::Account(AccountName::Login(name)),
             Self::Group(name) => MemberName::Group(GroupName::Name(name)),
-        }
-    }
-}
-
-/// Request that creates or changes a group, without its members.
-#[derive(Clone)]
-enum GroupRequest {
-    Create(NewGroup),
-    Update(UpdateGroup),
-}
-
-impl GroupRequest {
-    fn changes_attributes(&self) -> bool {
-        match self {
-            Self::Create(_) => true,
-            Self::Update(change) => !change.edits.is_empty(),
         }
     }
 }
@@ -164,40 +144,18 @@ impl Import {
         line: &ParsedGroup,
         mut saved: SavedGroup,
     ) -> (ImportResult, Vec<Error>) {
-        if !saved.deferred.is_empty() {
-            let added = self.add_deferred(line, saved.deferred, &mut saved.result);
-            saved
-                .errors
-                .extend(added.await.unwrap_or_else(|error| vec![error]));
+        let client = if self.client.is_dry_run() {
+            &self.client.unvalidated()
+        } else {
+            &self.client
+        };
+        let write = Write::update(&line.group_name, Vec::new());
+        let added = self.save_group(client, write, saved.deferred, &mut saved.result);
+        match added.await {
+            Ok((_, errors)) => saved.errors.extend(errors),
+            Err(error) => saved.errors.push(error),
         }
         (saved.result, saved.errors)
-    }
-
-    /// Adds the members that had to wait for other lines. Returns the errors for rejected ones.
-    async fn add_deferred(
-        &self,
-        line: &ParsedGroup,
-        add: Vec<MemberName>,
-        result: &mut ImportResult,
-    ) -> Result<Vec<Error>> {
-        let members = MemberChanges {
-            add,
-            ..MemberChanges::default()
-        };
-        let change = group_update(GroupName::Name(line.group_name.clone()), Vec::new());
-        let client = &self.client;
-        if client.is_dry_run() {
-            client
-                .unvalidated()
-                .update_group_with_members(change, members.clone())
-                .await?;
-            note_added(result, &members);
-            return Ok(Vec::new());
-        }
-        let (_, errors) = self
-            .save_group(GroupRequest::Update(change), members, result)
-            .await?;
-        Ok(errors)
     }
 
     /// Leaves out the groups that do not exist, unless the import creates them.
@@ -246,23 +204,17 @@ impl Import {
                 .filter(|member| !current_members.contains(member));
             missing.cloned().map(Member::name).collect()
         };
-        let members = MemberChanges {
-            add: missing(&now),
-            remove: Vec::new(),
-        };
+        let members = missing(&now);
         let deferred = missing(later);
-        let (request, fields) = self.group_request(line, group.as_ref());
-        let effect = match (&group, fields.is_empty()) {
-            (None, _) => Effect::Created,
-            (Some(_), false) => Effect::Updated,
-            (Some(_), true) => Effect::Unchanged,
-        };
+        let write = self.write_for(line, group.as_ref());
+        let fields = write.edits.iter().map(|edit| edit.attribute.clone());
         let mut result = ImportResult {
             members: line.members.len() + line.member_groups.len(),
             content: content_hash(line),
-            ..ImportResult::new(effect, report_name(line), fields)
+            ..ImportResult::for_group(&line.group_name, write.is_new, fields.collect())
         };
-        let (changed, errors) = self.save_group(request, members, &mut result).await?;
+        let saved = self.save_group(&self.client, write, members, &mut result);
+        let (changed, errors) = saved.await?;
         if let Some(group) = changed {
             result.attributes = group.attributes;
             let name = single_value("group_name", &group.group_name);
@@ -302,13 +254,8 @@ impl Import {
         Ok(current)
     }
 
-    /// Returns the request that creates the group of an import line or updates the existing group,
-    /// and the names of the fields that the request sets.
-    fn group_request(
-        &self,
-        line: &ParsedGroup,
-        group: Option<&Group>,
-    ) -> (GroupRequest, Vec<String>) {
+    /// The write that creates the group of a line, or updates the existing group.
+    fn write_for<'a>(&self, line: &'a ParsedGroup, group: Option<&'a Group>) -> Write<'a> {
         let attributes = line.attributes.iter();
         let attributes = attributes.filter(|(_, values)| !values.is_empty());
         let attributes = attributes.map(|(name, values)| Attribute {
@@ -317,122 +264,45 @@ impl Import {
         });
         // `automatic` is not empty if the line asks the server to choose the POSIX number.
         let (automatic, attributes): (Vec<_>, Vec<_>) = attributes.partition(is_automatic_number);
+        let mut spec = Spec::new(&self.schema, Equality::Key, &attributes);
+        spec.assigns_posix_number = !automatic.is_empty();
         let Some(group) = group else {
-            let mut fields = vec!["group_name".to_owned()];
-            for attribute in attributes.iter().chain(&automatic) {
-                fields.push(attribute.name.clone());
-            }
-            let mut new = new_group(&line.group_name, attributes);
-            new.assign_posix_number = !automatic.is_empty();
-            return (GroupRequest::Create(new), fields);
+            return Write::new(&line.group_name, None, spec.edits(&[], &[]));
         };
-        let mut edits = Vec::new();
+        let mut write = Write::update(&line.group_name, Vec::new());
         // Unless the import may update, an existing group only gets new members.
         if self.update {
-            let schema = &self.schema;
-            for attribute in attributes {
-                if !has_values(schema, &group.attributes, &group.referenced, &attribute) {
-                    edits.push(AttributeEdit::replace(&attribute.name, attribute.values));
-                }
-            }
-            if !automatic.is_empty() && !has_attribute(&group.attributes, POSIX_NUMBER_NAME) {
-                edits.push(AttributeEdit::assign(POSIX_NUMBER_NAME));
-            }
+            write.edits = spec.edits(&group.attributes, &group.referenced);
+            write.etag = Some(&group.etag);
         }
-        let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
-        let mut change = group_update(GroupName::Name(line.group_name.clone()), edits);
-        change.etag = (!change.edits.is_empty()).then(|| group.etag.clone());
-        (GroupRequest::Update(change), fields)
+        write
     }
 
-    /// Creates or changes a group together with its members, in one request if the names fit into
-    /// one. A rejected member does not prevent changes of other members. Returns the changed group
-    /// and the errors for rejected members, and notes the added ones in `result`.
+    /// Writes a group together with new members. Returns the changed group and the errors for
+    /// rejected members, and notes the added ones in `result`.
     async fn save_group(
         &self,
-        request: GroupRequest,
-        members: MemberChanges,
+        client: &Client,
+        write: Write<'_>,
+        add: Vec<MemberName>,
         result: &mut ImportResult,
     ) -> Result<(Option<Group>, Vec<Error>)> {
-        // The first accepted request carries the attributes. Later ones only add members.
-        let mut next_request = request;
-        let mut group = None;
-        let mut errors = Vec::new();
-        for part in parts(members, NAMES_BYTES_MAX) {
-            // `parts` yields one empty part if there are no members.
-            let is_empty = part == MemberChanges::default();
-            if is_empty && !next_request.changes_attributes() {
-                break;
-            }
-            match self.send_group(&next_request, part.clone()).await {
-                Ok(changed) => {
-                    group = Some(changed);
-                    note_added(result, &part);
-                }
-                Err(error) if is_empty || !error.rejects_one_line(self.skips_denied) => {
-                    return Err(error);
-                }
-                // Either a member or the group itself was rejected. To find out which, retry
-                // without members, and then with one member at a time.
-                Err(_) => {
-                    // `group.is_none()` matters in a dry run, which repeats a create request.
-                    if next_request.changes_attributes() && group.is_none() {
-                        group = Some(
-                            self.send_group(&next_request, MemberChanges::default())
-                                .await?,
-                        );
-                        next_request = self.follow_up_request(next_request);
-                    }
-                    // A limit of 0 bytes gives one member per part.
-                    for member in parts(part, 0) {
-                        match self.send_group(&next_request, member.clone()).await {
-                            Ok(changed) => {
-                                group = Some(changed);
-                                note_added(result, &member);
-                            }
-                            Err(error) if error.rejects_one_line(self.skips_denied) => {
-                                errors.push(error)
-                            }
-                            Err(error) => return Err(error),
-                        }
-                    }
-                }
-            }
-            next_request = self.follow_up_request(next_request);
-        }
-        Ok((group, errors))
-    }
-
-    /// Returns the request with which more members are sent after `request` has created or changed
-    /// the group. In a dry run, a create request is repeated, because the group still does not
-    /// exist.
-    fn follow_up_request(&self, request: GroupRequest) -> GroupRequest {
-        let name = match request {
-            GroupRequest::Create(_) if self.client.is_dry_run() => return request,
-            GroupRequest::Create(new) => GroupName::Name(new.group_name),
-            GroupRequest::Update(change) => change.group,
+        let members = MemberChanges {
+            add: add.clone(),
+            remove: Vec::new(),
         };
-        GroupRequest::Update(group_update(name, Vec::new()))
-    }
-
-    async fn send_group(&self, request: &GroupRequest, members: MemberChanges) -> Result<Group> {
-        let client = &self.client;
-        Ok(match request.clone() {
-            GroupRequest::Create(new) => client.create_group_with_members(new, members.add).await?,
-            GroupRequest::Update(change) => {
-                client.update_group_with_members(change, members).await?
+        let saved = write
+            .send_with_members(client, members, self.skips_denied)
+            .await?;
+        for (index, member) in add.iter().enumerate() {
+            if let MemberName::Account(AccountName::Login(name))
+            | MemberName::Group(GroupName::Name(name)) = member
+                && !saved.rejected.contains_key(&index)
+            {
+                result.add_member(name);
             }
-        })
-    }
-}
-
-fn note_added(result: &mut ImportResult, members: &MemberChanges) {
-    for member in &members.add {
-        if let MemberName::Account(AccountName::Login(name))
-        | MemberName::Group(GroupName::Name(name)) = member
-        {
-            result.add_member(name);
         }
+        Ok((saved.group, saved.rejected.into_values().collect()))
     }
 }
 

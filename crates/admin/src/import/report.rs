@@ -10,6 +10,7 @@ use quorid_directory::UniqueValueKey;
 use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts, lines::InvalidImportLine};
 
 use super::{Import, ledger::Ledger, sync::Outcome};
+pub use crate::Effect;
 use crate::{
     Error, ErrorKind, Result,
     model::names::{is_set, values},
@@ -250,17 +251,6 @@ pub struct ImportResult {
     pub warning: Option<String>,
 }
 
-/// Effect of an import on an account or a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
-    /// It is new.
-    Created,
-    /// It exists, and is changed.
-    Updated,
-    /// It already matches the file.
-    Unchanged,
-}
-
 impl ImportResult {
     /// Creates a result with an effect, a name and fields.
     #[must_use]
@@ -278,6 +268,15 @@ impl ImportResult {
             content: 0,
             warning: None,
         }
+    }
+
+    /// Creates the result of a group whose `fields` are set. A new group also gets its name.
+    pub(super) fn for_group(name: &str, is_new: bool, mut fields: Vec<String>) -> Self {
+        if is_new {
+            fields.insert(0, "group_name".to_owned());
+        }
+        let effect = Effect::new(is_new, !fields.is_empty());
+        Self::new(effect, format!("{GROUP}{name}"), fields)
     }
 
     /// Notes that this group gets a member.

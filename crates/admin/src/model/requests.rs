@@ -5,7 +5,7 @@ use std::pin::pin;
 use futures_util::TryStreamExt as _;
 use quorid_api::{
     Account, AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, Error, Group,
-    GroupName, NewAccount, NewGroup, Read, Reason, SsoConfiguration, UpdateAccount, UpdateGroup,
+    GroupName, NewAccount, Read, Reason, SsoConfiguration, UpdateAccount, UpdateGroup,
 };
 
 pub(crate) fn new_service(name: &str, attributes: Vec<Attribute>) -> NewAccount {
@@ -14,14 +14,6 @@ pub(crate) fn new_service(name: &str, attributes: Vec<Attribute>) -> NewAccount 
         service: true,
         attributes,
         ..NewAccount::default()
-    }
-}
-
-pub(crate) fn new_group(name: &str, attributes: Vec<Attribute>) -> NewGroup {
-    NewGroup {
-        group_name: name.to_owned(),
-        attributes,
-        ..NewGroup::default()
     }
 }
 

@@ -1,6 +1,6 @@
-//! One difference between a file and the directory.
+//! An item of a plan: one difference between a file or a request and the directory.
 
-use quorid_api::HistoryOf;
+use quorid_api::{HistoryOf, proto::PlanItem};
 
 use crate::Change;
 
@@ -97,5 +97,18 @@ impl Difference {
             .iter()
             .map(|change| change.name.as_str())
             .collect()
+    }
+}
+
+impl From<&Difference> for PlanItem {
+    fn from(difference: &Difference) -> Self {
+        Self {
+            action: difference.action.verb().to_owned(),
+            kind: difference.kind.to_owned(),
+            name: difference.name.clone(),
+            changes: difference.changes.iter().cloned().map(Into::into).collect(),
+            member_count: difference.members as u64,
+            ..Self::default()
+        }
     }
 }

@@ -6,14 +6,14 @@
 
 use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
-    AttributeSyntax, DirectoryObject,
+    DirectoryObject, Schema,
     access::{EVERYBODY, GROUPS},
 };
 use quorid_presets::SsoAppPreset;
 
 use super::Mode;
 use crate::{
-    Change, Files, Result,
+    Files, Result,
     apps::{
         attribute::{
             API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS,
@@ -23,13 +23,11 @@ use crate::{
         },
         keys,
         metadata::{Keys, Source},
-        spec::{CheckedSpec, claim_name, display_name, distinct, syntax_of},
+        spec::{CheckedSpec, claim_name, display_name, distinct},
         stored::{to_service, values},
     },
-    model::{
-        names::{Names, apply_edit},
-        requests::replace_or_clear,
-    },
+    model::names::Names,
+    reconcile::{Equality, Spec},
 };
 
 /// Multi-valued attributes that `quorid app modify` appends to.
@@ -233,45 +231,18 @@ impl StoredApp<'_> {
 
     /// Edits that give the account the requested values.
     pub(super) fn edits(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
+        let attributes = spec.attributes.iter().map(|(name, values)| Attribute {
+            name: (*name).to_owned(),
+            values: values.clone(),
+        });
+        let attributes: Vec<_> = attributes.collect();
+        let mut appended = LISTS.to_vec();
+        appended.retain(|name| self.only_adds(spec, name));
+        let mut requested = Spec::new(Schema::builtin(), Equality::Text, &attributes);
+        requested.appended = &appended;
         let mut edits = self.claim_removals(spec);
-        for (name, requested) in &spec.attributes {
-            let current = values(self.account, name);
-            let missing = requested.iter().filter(|value| !current.contains(value));
-            let missing: Vec<_> = missing.cloned().collect();
-            // The first alias is the client id that is shown for the app's configuration.
-            let is_same = missing.is_empty()
-                && requested.len() == current.len()
-                && (*name != CLIENT_ALIAS || requested.first() == current.first());
-            // A spec turns a flag off by clearing it, so a stored `false` needs no edit.
-            let stays_false = requested.is_empty()
-                && current == ["false"]
-                && syntax_of(name) == AttributeSyntax::Flag;
-            if stays_false {
-                continue;
-            }
-            if self.only_adds(spec, name) {
-                if !missing.is_empty() {
-                    edits.push(AttributeEdit::add(name, missing));
-                }
-            } else if !is_same {
-                edits.push(replace_or_clear(name, requested.clone()));
-            }
-        }
+        edits.extend(requested.edits(&self.account.attributes, &[]));
         edits
-    }
-
-    /// The old and new values of each attribute that these edits change.
-    pub(super) fn changes(self, edits: &[AttributeEdit]) -> Vec<Change> {
-        let names = distinct(edits.iter().map(|edit| edit.attribute.clone()).collect());
-        let change = |name: &String| {
-            let before = values(self.account, name);
-            let mut after = before.to_vec();
-            for edit in edits.iter().filter(|edit| edit.attribute == *name) {
-                apply_edit(&mut after, edit);
-            }
-            Change::between(name, before, &after)
-        };
-        names.iter().map(change).collect()
     }
 
     /// Edits that remove each stored `NAME=ATTRIBUTE` whose name the request maps to another

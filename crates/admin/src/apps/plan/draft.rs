@@ -41,10 +41,7 @@ impl Plan {
         // These may name attributes and providers that do not exist yet.
         edits.retain(|edit| ![CLAIM, STAFF_CLAIM, WORKLOAD].contains(&edit.attribute.as_str()));
         edits.extend(groups.opens_to_all.then(open_to_everybody));
-        if !edits.is_empty() {
-            let change = self.update_request(app, edits);
-            drafting.update_account(change).await?;
-        }
+        self.write(app, edits).send_service(drafting).await?;
         Ok(())
     }
 }

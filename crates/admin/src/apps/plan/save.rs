@@ -176,7 +176,8 @@ impl Plan {
             if stored != attribute.values {
                 self.changes
                     .push(Change::between(&attribute.name, stored, &attribute.values));
-                self.custom.push(attribute);
+                let edit = replace_or_clear(&attribute.name, attribute.values);
+                self.custom.push(edit);
             }
         }
     }
@@ -344,28 +345,15 @@ impl Plan {
         if is_unfinished(&account) && self.spec.requested(DESCRIPTION).is_none() {
             edits.push(AttributeEdit::clear(DESCRIPTION));
         }
-        let mut change = self.update_request(&account.id, edits);
-        change.edits.extend(self.custom_edits());
-        if change.edits.is_empty() {
-            if id.is_none() {
-                return Ok(account);
-            }
+        let mut write = self.write(&account.id, edits);
+        write.edits.extend_from_slice(&self.custom);
+        if write.edits.is_empty() && id.is_some() {
             // This edit has no effect, but lets the cluster record the request ID.
             let absent = [UNFINISHED.to_owned()];
-            change
-                .edits
-                .push(AttributeEdit::remove(DESCRIPTION, absent));
+            write.edits.push(AttributeEdit::remove(DESCRIPTION, absent));
         }
-        change.etag = is_conditional.then_some(account.etag);
-        change.request_id = id;
-        let mut account = client.update_account(change).await?;
-        self.names.normalize(&mut account.attributes);
-        Ok(account)
-    }
-
-    pub(super) fn custom_edits(&self) -> impl Iterator<Item = AttributeEdit> {
-        self.custom
-            .iter()
-            .map(|attribute| replace_or_clear(&attribute.name, attribute.values.clone()))
+        write.etag = is_conditional.then_some(&account.etag);
+        write.request_id = id;
+        self.send(write, &account, client).await
     }
 }

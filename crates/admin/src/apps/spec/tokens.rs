@@ -122,7 +122,7 @@ pub(super) fn write_claim_table<S: Serializer>(
 }
 
 /// The syntax of the built-in attribute with this name.
-pub(crate) fn syntax_of(attribute: &str) -> AttributeSyntax {
+pub(super) fn syntax_of(attribute: &str) -> AttributeSyntax {
     let row = Schema::builtin().by_name(attribute);
     row.expect("the attribute is built in").syntax
 }

@@ -130,16 +130,16 @@ impl Migration<'_> {
     }
 
     /// Filters `missing` to the members whose records have not failed in the meantime.
-    pub(super) fn members_to_add(&self, source: &Group, missing: &[MemberName]) -> Vec<MemberName> {
+    pub(super) fn members_to_add(&self, source: &Group, missing: &[MemberName]) -> MemberChanges {
         let names: Vec<_> = self
             .valid_members(source)
             .map(|member| member_name(member.kind, &member.matched.name))
             .collect();
-        missing
-            .iter()
-            .filter(|name| names.contains(name))
-            .cloned()
-            .collect()
+        let valid = missing.iter().filter(|name| names.contains(name));
+        MemberChanges {
+            add: valid.cloned().collect(),
+            remove: Vec::new(),
+        }
     }
 }
 

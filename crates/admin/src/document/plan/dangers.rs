@@ -146,14 +146,12 @@ impl Plan<'_> {
         value: &str,
     ) -> bool {
         let stored: Option<&StoredObject> = self.directory.get(kind, name);
-        let changes =
-            find_step(steps, kind, name).map(|step| step.spec.object.changes(&self.schema, stored));
-        let changed = changes
-            .iter()
-            .flatten()
-            .find(|change| change.name == self.directory.names.by_number(attribute));
-        let values = match (changed, stored) {
-            (Some(change), _) => &change.values,
+        let step = find_step(steps, kind, name);
+        let edits = step.map(|step| step.spec.object.edits(&self.schema, stored));
+        let edited = self.directory.names.by_number(attribute);
+        let edit = edits.iter().flatten().find(|edit| edit.attribute == edited);
+        let values = match (edit, stored) {
+            (Some(edit), _) => &edit.values,
             (None, Some(stored)) => self.directory.values(stored, attribute),
             (None, None) => &[],
         };

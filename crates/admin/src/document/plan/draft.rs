@@ -7,7 +7,7 @@ use quorid_api::{Client, Draft};
 use super::Plan;
 use crate::{
     Error, Result,
-    document::{difference::Action, directory::StoredObject, object::Object, site},
+    document::{difference::Action, directory::StoredObject, site},
     groups::members::add_members,
 };
 
@@ -28,11 +28,6 @@ impl Plan<'_> {
             identity.execute(drafting).await?;
         }
         let added = site::added_attributes(&self.prerequisites);
-        let changes = |object: &Object| {
-            let mut changes = object.changes(&self.schema, object.stored(&self.directory));
-            changes.retain(|change| !added.contains(&change.name));
-            changes
-        };
         let objects: Vec<_> = self
             .objects
             .iter()
@@ -51,9 +46,9 @@ impl Plan<'_> {
                 id: object.name.clone(),
                 ..StoredObject::default()
             };
-            object
-                .send(drafting, Some(&by_name), changes(object))
-                .await?;
+            let mut edits = object.edits(&self.schema, object.stored(&self.directory));
+            edits.retain(|edit| !added.contains(&edit.attribute));
+            object.send(drafting, Some(&by_name), edits).await?;
         }
         self.remove_members(drafting, |_| true).await?;
         for step in &self.objects {

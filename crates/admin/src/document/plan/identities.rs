@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorid_api::{Attribute, AttributeEdit, Client, GroupName, Read};
+use quorid_api::{Attribute, AttributeEdit, Client, Read};
 
 use super::is_owned;
 use crate::{
@@ -12,7 +12,8 @@ use crate::{
         directory::{DeletedObject, Directory, Kind},
         file::Document,
     },
-    model::{names::name_key, requests::group_update},
+    model::names::name_key,
+    reconcile::Write,
 };
 
 const GROUP_NAME: &str = "group_name";
@@ -33,18 +34,14 @@ impl IdentityChange {
     pub(super) async fn execute(&self, client: &Client) -> Result {
         let Difference { name, action, .. } = &self.difference;
         let result = if *action == Action::Restore {
-            client
-                .restore(&self.kind.history(&self.id), None)
-                .await
-                .map(drop)
+            let restored = client.restore(&self.kind.history(&self.id), None).await;
+            restored.map(drop).map_err(Error::from)
         } else {
             let edit = AttributeEdit::replace(GROUP_NAME, [name.clone()]);
-            let change = group_update(GroupName::meant_by(&self.id), vec![edit]);
-            client.update_group(change).await.map(drop)
+            let write = Write::update(&self.id, vec![edit]);
+            write.send_group(client).await.map(drop)
         };
-        result.map_err(|error| {
-            Error::from(error).context(&format!("cannot {} `{name}`", action.verb()))
-        })
+        result.map_err(|error| error.context(&format!("cannot {} `{name}`", action.verb())))
     }
 }
 
@@ -145,14 +142,11 @@ pub(super) async fn find_restores(
             })?;
         let difference = Difference::one_sided(Action::Restore, spec.label, &spec.object.name)
             .with_history(kind.history(&stored.id));
-        let attributes = stored.attributes.clone().into_iter();
         Some(IdentityChange {
             difference,
             kind: *kind,
             id: stored.id.clone(),
-            attributes: attributes
-                .map(|(name, values)| Attribute { name, values })
-                .collect(),
+            attributes: stored.attributes.clone(),
         })
     });
     Ok(identities.collect())

@@ -50,10 +50,9 @@ impl Leftovers {
         };
         let kept = object
             .omitted(schema, Some(stored))
-            .filter(|omitted| omitted.is_kept)
-            .map(|omitted| omitted.name);
+            .filter(|omitted| omitted.is_kept);
         let mut changes: Vec<_> = kept
-            .map(|name| Change::between(name, &stored.attributes[name], &[]))
+            .map(|omitted| Change::between(&omitted.stored.name, &omitted.stored.values, &[]))
             .collect();
         // An entry that supplies a secret accounts for no generated one. Otherwise the default is
         // one generated secret if the app needs a secret, and none if not.

@@ -21,15 +21,15 @@ impl Plan<'_> {
         members: &mut MemberChanges,
     ) -> Result {
         let stored = group.stored(&self.directory);
-        let mut changes = group.changes(&self.schema, stored);
-        changes.retain(|change| change.name == self.schema.name(MEMBER_RULE).name);
-        if group.kind != Kind::Group || changes.is_empty() {
+        let attribute = self.schema.name(MEMBER_RULE).name;
+        let mut edits = group.edits(&self.schema, stored).into_iter();
+        let Some(edit) = edits.find(|edit| edit.attribute == attribute) else {
             return Ok(());
-        }
+        };
         let name = &group.name;
-        if changes.iter().any(|change| !change.values.is_empty()) {
+        if let Some(text) = edit.values.first() {
             // The servers reject an invalid rule later, with its place in the file.
-            let new = rule::stored(&self.schema, &changes).ok().flatten();
+            let new = rule::parse(&self.schema, text).ok();
             let warning = new.as_ref().and_then(rule::warning);
             self.warnings
                 .extend(warning.map(|why| format!("group `{name}`: {why}")));

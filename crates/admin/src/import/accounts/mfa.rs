@@ -3,7 +3,7 @@
 //! A user has *lost a factor* if the source has an MFA method that cannot be imported. Such a user
 //! joins a group that requires MFA, so that the password alone is not enough.
 
-use quorid_api::{Account, AccountName, MemberName};
+use quorid_api::{Account, AccountName, AttributeEdit, MemberName};
 use quorid_directory::{MIGRATED_STATE, NEEDS_SECOND_FACTOR};
 use quorid_formats::account::ParsedAccount;
 use tokio::sync::Mutex;
@@ -13,10 +13,8 @@ use crate::{
     Error, ErrorKind, Result,
     groups::members::add_members,
     import::report::Effect,
-    model::{
-        names::single_value,
-        requests::{find_group, new_group},
-    },
+    model::{names::single_value, requests::find_group},
+    reconcile::Write,
 };
 
 const SHARED_GROUP: &str = "imported: needs a second factor";
@@ -125,8 +123,9 @@ impl AccountImporter {
         let group = match find_group(&self.client, SHARED_GROUP).await? {
             Some(group) => group,
             None => {
-                let group = new_group(SHARED_GROUP, vec![flag.clone()]);
-                self.client.create_group(group).await?
+                let edit = AttributeEdit::replace(&attribute, flag.values.clone());
+                let write = Write::new(SHARED_GROUP, None, vec![edit]);
+                write.send_group(&self.client).await?.unwrap_or_default()
             }
         };
         if !group.attributes.contains(&flag) {

@@ -2,13 +2,13 @@
 
 use quorid_api::{
     AccountName, Reason,
-    proto::{ImportCounts, ImportProblem, ImportReport, Plan, PlanItem, PropertyChange, SourceRun},
+    proto::{ImportCounts, ImportProblem, ImportReport, Plan, PlanItem, SourceRun},
 };
 use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts};
 
 use super::wording::Wording;
 use crate::{
-    Error, ErrorKind, Result,
+    Change, Error, ErrorKind, Result,
     import::{
         Survey,
         report::{Effect, GROUP, Gain, ImportResult, Loss, Rejection, Report},
@@ -16,6 +16,7 @@ use crate::{
         totals::{Counts, Totals},
     },
     model::names::values,
+    reconcile::difference::{Action, Difference},
     status::CallError,
 };
 
@@ -156,8 +157,8 @@ impl Report for Collector {
         self.totals.count(position.line, object.effect);
         self.members_added += object.members_added as u64;
         let action = match object.effect {
-            Effect::Created => "create",
-            Effect::Updated => "change",
+            Effect::Created => Action::Create,
+            Effect::Updated => Action::Change,
             Effect::Unchanged => return Ok(()),
         };
         let changes = if object.name.starts_with(GROUP) {
@@ -222,13 +223,13 @@ impl Report for Collector {
                 changes.push(flag("active", false));
             }
             if !loss.groups.is_empty() {
-                changes.push(PropertyChange {
+                changes.push(Change {
                     name: "groups".to_owned(),
                     old: loss.groups.iter().cloned().collect(),
                     new: Vec::new(),
                 });
             }
-            item("change", username, changes)
+            item(Action::Change, username, changes)
         });
         Ok(())
     }
@@ -237,7 +238,11 @@ impl Report for Collector {
         self.access_changes.push(|| {
             let adopted = gain.is_adopted.then(|| flag("adopted", true));
             let enabled = gain.is_enabled.then(|| flag("active", true));
-            item("change", name, adopted.into_iter().chain(enabled).collect())
+            item(
+                Action::Change,
+                name,
+                adopted.into_iter().chain(enabled).collect(),
+            )
         });
         Ok(())
     }
@@ -271,19 +276,16 @@ impl<T> FirstEntries<T> {
 }
 
 /// `name` is a username, or a group's name with the prefix [`GROUP`].
-fn item(action: &str, name: &str, changes: Vec<PropertyChange>) -> PlanItem {
+fn item(action: Action, name: &str, changes: Vec<Change>) -> PlanItem {
     let group = name.strip_prefix(GROUP);
-    PlanItem {
-        action: action.to_owned(),
-        kind: if group.is_some() { "group" } else { "user" }.to_owned(),
-        name: group.unwrap_or(name).to_owned(),
-        changes,
-        ..PlanItem::default()
-    }
+    let kind = if group.is_some() { "group" } else { "user" };
+    let mut difference = Difference::one_sided(action, kind, group.unwrap_or(name));
+    difference.changes = changes;
+    PlanItem::from(&difference)
 }
 
 /// The new values come from the server's responses, which never have a password.
-fn property(object: &ImportResult, field: &str) -> PropertyChange {
+fn property(object: &ImportResult, field: &str) -> Change {
     let stored = || values(&object.attributes, field).to_vec();
     let (name, new) = match field {
         "login_name" => ("username", vec![object.name.clone()]),
@@ -292,19 +294,11 @@ fn property(object: &ImportResult, field: &str) -> PropertyChange {
         "members" => ("members", object.new_members.clone()),
         _ => (field, stored()),
     };
-    PropertyChange {
-        name: name.to_owned(),
-        old: Vec::new(),
-        new,
-    }
+    Change::between(name, &[], &new)
 }
 
-fn flag(name: &str, value: bool) -> PropertyChange {
-    PropertyChange {
-        name: name.to_owned(),
-        old: vec![(!value).to_string()],
-        new: vec![value.to_string()],
-    }
+fn flag(name: &str, value: bool) -> Change {
+    Change::between(name, &[(!value).to_string()], &[value.to_string()])
 }
 
 fn counts(counts: Counts) -> ImportCounts {

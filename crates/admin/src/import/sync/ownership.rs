@@ -22,6 +22,7 @@ use super::{EMPLOYEE_NUMBER, Mode, Writer};
 use crate::{
     import::difference::{AccountDiff, is_full_name},
     model::names::values,
+    reconcile::Equality,
 };
 
 const FULL_NAME: &str = "real_name";
@@ -149,10 +150,13 @@ impl Writer {
             Some(_) if self.source.mode.is_ldap() => &[][..],
             Some(_) | None => &record.cleared,
         };
+        let compare = |cleared: &[String]| {
+            AccountDiff::compare(&self.schema, Equality::Exact, account, record, cleared)
+        };
         // If the source writes the same attributes as last time, `source_attributes` stays.
         // Otherwise clear those that it no longer has, and store the new list.
         if owned.as_ref() == Some(&provided) {
-            return AccountDiff::exact(&self.schema, account, record, explicitly_cleared);
+            return compare(explicitly_cleared);
         }
         let mut cleared = explicitly_cleared.to_vec();
         for name in owned.into_iter().flatten() {
@@ -161,7 +165,7 @@ impl Writer {
                 cleared.push(name.to_owned());
             }
         }
-        let mut diff = AccountDiff::exact(&self.schema, account, record, &cleared);
+        let mut diff = compare(&cleared);
         // A removed full name falls back to the one that a new account would get.
         if cleared.iter().any(|name| name == FULL_NAME) {
             diff.real_name =

@@ -1,11 +1,11 @@
 //! Settings that an admin pastes into an app.
 
 use quorid_admin::{
-    Change,
+    Change, Effect,
     apps::{
         attribute::{API_ADDRESS, REDIRECT_URI, WORKLOAD},
         groups::{AppGroups, Grants},
-        plan::{Outcome, Plan, RegisteredApp},
+        plan::{Plan, RegisteredApp},
         stored::{call_names, client_id, to_service, values},
     },
 };
@@ -121,16 +121,16 @@ pub(crate) fn report_failure(
 }
 
 fn outcome_name(plan: &Plan) -> &'static str {
-    match plan.outcome() {
-        Outcome::Created => "created",
-        Outcome::Changed => "changed",
-        Outcome::Unchanged => "unchanged",
+    match plan.effect() {
+        Effect::Created => "created",
+        Effect::Updated => "changed",
+        Effect::Unchanged => "unchanged",
     }
 }
 
 /// Names of the changed properties of an app that existed already.
 fn changed(plan: &Plan) -> Vec<String> {
-    if plan.outcome() == Outcome::Created {
+    if plan.effect() == Effect::Created {
         return Vec::new();
     }
     let changes = plan.changes.iter();
@@ -142,12 +142,12 @@ fn summary(plan: &Plan, dry_run: bool) -> String {
     let name = &plan.spec.name;
     let changed = changed(plan).join(", ");
     let kind = plan.kind.name();
-    let mut line = match (plan.outcome(), dry_run) {
-        (Outcome::Created, true) => format!("would create the {kind} {name}"),
-        (Outcome::Created, false) => format!("created the {kind} {name}"),
-        (Outcome::Changed, true) => format!("would change the {kind} {name}: {changed}"),
-        (Outcome::Changed, false) => format!("changed the {kind} {name}: {changed}"),
-        (Outcome::Unchanged, _) => format!("the {kind} {name} already exists"),
+    let mut line = match (plan.effect(), dry_run) {
+        (Effect::Created, true) => format!("would create the {kind} {name}"),
+        (Effect::Created, false) => format!("created the {kind} {name}"),
+        (Effect::Updated, true) => format!("would change the {kind} {name}: {changed}"),
+        (Effect::Updated, false) => format!("changed the {kind} {name}: {changed}"),
+        (Effect::Unchanged, _) => format!("the {kind} {name} already exists"),
     };
     if plan.kind != Kind::Machine {
         let assigned = open_to(plan.is_for_everybody(), plan.groups(), plan.needs_scope);

@@ -6,23 +6,20 @@
 use std::mem::{replace, take};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{Attribute, AttributeEdit, Client, Group, GroupName};
+use quorid_api::{AttributeEdit, Group};
 use quorid_formats::account::{POSIX_NUMBER_NAME, left_out};
 
 use super::{Entry, Groups, PlannedGroup};
 use crate::{
-    Error, Result,
+    Result,
     import::{
         Import,
-        difference::is_stored,
         refusal::{RefusedValue, ReleasedValues},
-        report::{Effect, GROUP, Gain, ImportResult, Recorder, Rejection, Report},
+        report::{GROUP, Gain, ImportResult, Recorder, Rejection, Report},
         sync::{Writer, interim_name},
     },
-    model::{
-        names::{name_key, values},
-        requests::{group_update, new_group},
-    },
+    model::names::name_key,
+    reconcile::{Equality, Spec, Write},
 };
 
 const GROUP_NAME: &str = "group_name";
@@ -69,16 +66,11 @@ impl Groups {
             for edit in &edits {
                 released.insert((edit.attribute.clone(), stored.id.clone()));
             }
-            if !edits.is_empty() {
-                let change = group_update(GroupName::meant_by(&stored.id), edits);
-                let result = import.client.update_group(change).await;
-                match result.map_err(Error::from) {
-                    Ok(_) => {}
-                    Err(error) if error.rejects_one_line(import.skips_denied) => {
-                        group.add_error(error)
-                    }
-                    Err(error) => return Err(error),
-                }
+            let write = Write::update(&stored.id, edits);
+            match write.send_group(&import.client).await {
+                Ok(_) => {}
+                Err(error) if error.rejects_one_line(import.skips_denied) => group.add_error(error),
+                Err(error) => return Err(error),
             }
         }
         Ok(())
@@ -142,11 +134,13 @@ impl PlannedGroup {
         // the next pass omits it.
         let edits = loop {
             let edits = entry.edits(writer, &self.name, self.stored.as_ref());
-            let error = match send(client, &self.name, self.stored.as_ref(), &edits).await {
-                Ok(id) => {
+            let id = self.stored.as_ref().map(|stored| stored.id.as_str());
+            let write = Write::new(&self.name, id, edits.clone());
+            let error = match write.send_group(client).await {
+                Ok(saved) => {
                     // A dry run has created nothing.
                     if self.id.is_none() && !client.is_dry_run() {
-                        self.id = id;
+                        self.id = saved.map(|group| group.id);
                     }
                     break edits;
                 }
@@ -182,13 +176,8 @@ impl PlannedGroup {
                 .push(left_out(&refused.attribute, &value, why));
         };
         let fields = writer.fields(&edits);
-        let effect = match &self.stored {
-            None => Effect::Created,
-            Some(_) if fields.is_empty() => Effect::Unchanged,
-            Some(_) => Effect::Updated,
-        };
-        let name = format!("{GROUP}{}", self.name);
-        entry.result = Some(ImportResult::new(effect, name, fields));
+        let is_new = self.stored.is_none();
+        entry.result = Some(ImportResult::for_group(&self.name, is_new, fields));
         Ok(())
     }
 
@@ -206,7 +195,7 @@ impl Entry {
             (&group.attributes, &group.referenced)
         });
         let mut edits = Vec::new();
-        if stored.is_none_or(|group| group.group_name != name) {
+        if stored.is_some_and(|group| group.group_name != name) {
             edits.push(AttributeEdit::replace(GROUP_NAME, [name.to_owned()]));
         }
         let attributes = self.attributes.iter();
@@ -225,41 +214,12 @@ impl Entry {
         } else {
             writer.ownership(current, &provided)
         };
-        for attribute in self.attributes.iter().chain(&ownership) {
-            if !is_stored(&writer.schema, current, referenced, attribute) {
-                let values = attribute.values.clone();
-                edits.push(AttributeEdit::replace(&attribute.name, values));
-            }
-        }
-        for name in owned {
-            if !provided.contains(&name) && !values(current, name).is_empty() {
-                edits.push(AttributeEdit::clear(name));
-            }
-        }
+        let attributes: Vec<_> = self.attributes.iter().cloned().chain(ownership).collect();
+        let cleared = owned.into_iter().filter(|name| !provided.contains(name));
+        let cleared: Vec<_> = cleared.map(str::to_owned).collect();
+        let mut spec = Spec::new(&writer.schema, Equality::Exact, &attributes);
+        spec.cleared = &cleared;
+        edits.extend(spec.edits(current, referenced));
         edits
     }
-}
-
-/// Applies edits to the `stored` group, or creates the group with them. Returns the id of a new
-/// group.
-async fn send(
-    client: &Client,
-    name: &str,
-    stored: Option<&Group>,
-    edits: &[AttributeEdit],
-) -> Result<Option<String>> {
-    if let Some(stored) = stored {
-        if !edits.is_empty() {
-            let change = group_update(GroupName::meant_by(&stored.id), edits.to_vec());
-            client.update_group(change).await?;
-        }
-        return Ok(None);
-    }
-    let attributes = edits.iter().filter(|edit| edit.attribute != GROUP_NAME);
-    let attributes = attributes.map(|edit| Attribute {
-        name: edit.attribute.clone(),
-        values: edit.values.clone(),
-    });
-    let new = new_group(name, attributes.collect());
-    Ok(Some(client.create_group(new).await?.id))
 }

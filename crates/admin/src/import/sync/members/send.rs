@@ -3,7 +3,7 @@
 //! A *row* is a user of the source, and a *dynamic group* gets its members from a rule. The
 //! *origins* of a membership say who has added it; a source is one of them.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName};
@@ -12,17 +12,13 @@ use quorid_formats::FilePosition;
 use super::{GroupChange, Joiner};
 use crate::{
     Error, Result,
-    groups::members::change_members_as,
     import::{
         Import,
         report::{Recorder, Report},
         sync::Plan,
     },
-    model::requests::group_update,
+    reconcile::Write,
 };
-
-/// Members per request. If a request is rejected, its members are retried one by one.
-const BATCH_SIZE: usize = 800;
 
 /// A step of the membership changes, for all groups at once.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -103,17 +99,16 @@ impl Plan {
         &mut self,
         step: Step,
         request: &Request,
-        errors: Vec<(usize, Error)>,
+        errors: BTreeMap<usize, Error>,
         report: &mut Recorder<R>,
     ) -> Option<Error> {
         let is_nesting = matches!(step, Step::AddGroups | Step::RemoveGroups);
         let mut refusal = None;
         let group = &mut self.groups.list[request.group];
-        let failed: HashSet<_> = errors.iter().map(|(index, _)| *index).collect();
         let mut result = group.entry.as_mut().and_then(|entry| entry.result.as_mut());
         let members = request.members.iter().enumerate();
-        for (_, RequestMember { name, .. }) in members.filter(|(index, _)| !failed.contains(index))
-        {
+        let accepted = members.filter(|(index, _)| !errors.contains_key(index));
+        for (_, RequestMember { name, .. }) in accepted {
             match &mut result {
                 Some(result) if request.is_added => result.add_member(name),
                 Some(result) => result.add_field("members"),
@@ -146,8 +141,8 @@ impl Plan {
         for change in &self.members.changes {
             let group = &self.groups.list[change.group];
             if let (Some(edit), Some(id)) = (&change.marker_edit, &group.id) {
-                let update = group_update(GroupName::meant_by(id), vec![edit.clone()]);
-                match client.update_group(update).await.map_err(Error::from) {
+                let update = Write::update(id, vec![edit.clone()]);
+                match update.send_group(client).await {
                     Err(error) if error.stops_sync() => return Err(error),
                     result => refusal = refusal.or(result.err()),
                 }
@@ -243,7 +238,7 @@ impl Plan {
         &self,
         import: &Import,
         requests: &[Request],
-    ) -> Result<Vec<Vec<(usize, Error)>>> {
+    ) -> Result<Vec<BTreeMap<usize, Error>>> {
         let results = stream::iter(0..requests.len())
             .map(|index| self.send_request(&import.client, &requests[index]));
         results.buffered(import.in_flight).try_collect().await
@@ -254,41 +249,29 @@ impl Plan {
         &self,
         client: &Client,
         request: &Request,
-    ) -> Result<Vec<(usize, Error)>> {
-        let mut errors = Vec::new();
+    ) -> Result<BTreeMap<usize, Error>> {
         let Some(group) = &self.groups.list[request.group].id else {
-            return Ok(errors);
+            return Ok(BTreeMap::new());
         };
+        let mut write = Write::update(group, Vec::new());
         // An empty origin removes the whole membership.
-        let origin = if request.removes_all_origins {
-            ""
-        } else {
-            self.writer.origin.as_str()
-        };
-        let mut batches: Vec<_> = (0..request.members.len())
-            .step_by(BATCH_SIZE)
-            .map(|start| start..request.members.len().min(start + BATCH_SIZE))
-            .collect();
-        while let Some(batch) = batches.pop() {
-            let names = request.members[batch.clone()]
-                .iter()
-                .filter_map(|member| member.target.clone())
-                .collect();
-            let mut changes = MemberChanges::default();
-            if request.is_added {
-                changes.add = names;
-            } else {
-                changes.remove = names;
-            }
-            let result = change_members_as(client, origin, group, changes).await;
-            match result.map_err(Error::from) {
-                Ok(()) => {}
-                Err(error) if error.stops_sync() => return Err(error),
-                Err(error) if batch.len() == 1 => errors.push((batch.start, error)),
-                // Retry one member at a time. `batches` is a stack, so push them in reverse.
-                Err(_) => batches.extend(batch.rev().map(|index| index..index + 1)),
-            }
+        if !request.removes_all_origins {
+            write.origin = &self.writer.origin;
         }
-        Ok(errors)
+        let members = request.members.iter().enumerate();
+        let (indexes, names): (Vec<_>, Vec<_>) = members
+            .filter_map(|(index, member)| Some((index, member.target.clone()?)))
+            .unzip();
+        let mut changes = MemberChanges::default();
+        if request.is_added {
+            changes.add = names;
+        } else {
+            changes.remove = names;
+        }
+        let saved = write.send_with_members(client, changes, true).await?;
+        let rejected = saved.rejected.into_iter();
+        Ok(rejected
+            .map(|(sent, error)| (indexes[sent], error))
+            .collect())
     }
 }
