@@ -132,7 +132,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         hidden.push((AGAIN, String::new()));
     }
     let authorization = &pending.request;
-    let needs_fresh_login = app.needs_fresh_login_for(authorization);
+    let needs_fresh_login = request
+        .service()
+        .sso()
+        .needs_fresh_login(&app, authorization)?;
     let forms = LoginForms {
         web: &request.web,
         language,

@@ -10,7 +10,7 @@
 
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
-    ObjectId, ObjectSelector, Time, TokenScope, Username,
+    LoginRequirement, ObjectId, ObjectSelector, Time, TokenScope, Username,
     access::{self, Refusal, Target},
     admin_api::{self, find_api},
     called_apis,
@@ -105,7 +105,7 @@ impl LoginApi {
 
 /// Whether a login asks for the write scope of the admin API. That needs re-authentication: the
 /// token can create lasting credentials, which a stolen session must not be able to do.
-pub(super) fn allows_admin_writes(chosen: &ChosenApi) -> bool {
+fn allows_admin_writes(chosen: &ChosenApi) -> bool {
     if chosen.id.parse() != Ok(admin_api::ID) {
         return false;
     }
@@ -206,6 +206,27 @@ impl Sso<'_> {
         request.api = chosen.next();
         request.further_apis = chosen.collect();
         Ok(())
+    }
+
+    /// Whether the app, or an API that the request asks for, requires re-authentication.
+    pub fn needs_fresh_login(
+        self,
+        app: &SsoApp,
+        request: &AuthorizationRequest,
+    ) -> Result<bool, ServiceError> {
+        let view = self.service.node.read()?;
+        for chosen in request.api.iter().chain(&request.further_apis) {
+            let api = chosen
+                .id
+                .parse()
+                .map_or(Ok(None), |id| find_api(&view, &id))?;
+            if allows_admin_writes(chosen)
+                || api.is_some_and(|api| LoginRequirement::FreshLogin.is_set_by(&api))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(app.needs_fresh_login)
     }
 
     /// Decides the user's access to the API that was chosen when the login began. Returns none if

@@ -19,7 +19,7 @@ use quorid_storage::Fault;
 
 use super::{
     LoginApi, Sso,
-    apis::{ApiCall, ScopedApi, allows_admin_writes},
+    apis::{ApiCall, ScopedApi},
     profile::Profile,
 };
 use crate::{Caller, ReadConsistency, Reader, ServiceError};
@@ -53,14 +53,6 @@ impl SsoApp {
     #[must_use]
     pub fn is_api(&self) -> bool {
         is_api(&self.account)
-    }
-
-    /// Whether the app requires a recent login, or this request does because it asks for the write
-    /// scope of the admin API.
-    #[must_use]
-    pub fn needs_fresh_login_for(&self, request: &AuthorizationRequest) -> bool {
-        let mut apis = request.api.iter().chain(&request.further_apis);
-        self.needs_fresh_login || apis.any(allows_admin_writes)
     }
 
     /// The entity id of an app that uses SAML. Such an app is not an OAuth client.

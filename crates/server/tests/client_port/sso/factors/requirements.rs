@@ -16,7 +16,7 @@ use crate::{
     permissions::join,
     sso::{
         browser::{SsoTestBrowser, between},
-        testbed::{SsoTestbed, document, verified},
+        testbed::{SsoTestbed, create, document, verified},
     },
     support::{accounts, basic, refusal},
 };
@@ -187,17 +187,20 @@ async fn programs_need_a_token_instead_of_the_password_of_a_user_who_needs_a_sec
 
 #[tokio::test]
 async fn a_fresh_login_lasts_five_minutes_and_ignores_remembered_devices() {
-    for of_app in [true, false] {
+    // The requirement is set on the app, on the API that it calls, or on a group of the user.
+    for service in [Some("gitea"), Some("billing"), None] {
         let (testbed, app, _) = ana_with_totp(SsoTestbed::start().await).await;
+        let api = [("api_address", "https://billing.example.org")];
+        create(&testbed.admin, "service", "billing", &api).await;
+        testbed.set("gitea", "calls_api", "billing").await;
         let (mut browser, gitea) = (testbed.browser(), testbed.gitea.authorization(&[]));
         let page = second_page(&mut browser, &gitea).await;
         let code = app.next_code(&testbed);
         let fields = [("code", code.as_str()), ("remember", "yes")];
         browser.press(&page, "Continue", &fields).await.code();
-        if of_app {
-            testbed.set("gitea", "needs_fresh_login", "true").await
-        } else {
-            require_of_ana(&testbed, "needs_fresh_login").await
+        match service {
+            Some(name) => testbed.set(name, "needs_fresh_login", "true").await,
+            None => require_of_ana(&testbed, "needs_fresh_login").await,
         }
         browser.open(&gitea).await.code();
 
