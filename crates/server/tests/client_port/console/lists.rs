@@ -129,6 +129,7 @@ async fn a_deletion_returns_to_the_list_of_the_account_and_updates_the_count() {
     assert!(console.get("/accounts").await.contains("2 total"));
     for (name, list) in [
         ("backup-job", "service-accounts?done=deleted"),
+        ("wiki-app", "apps/all?done=deleted"),
         ("upstream-idp", "providers?done=removed"),
         ("ben-okri", "accounts?done=deleted"),
     ] {

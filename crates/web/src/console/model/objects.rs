@@ -368,7 +368,7 @@ pub(crate) async fn delete(
     if object.as_ref().and_then(AccountType::from_object) == Some(AccountType::Provider) {
         return Ok(Reply::To(Url::Providers.done("removed")));
     }
-    let list = if is_app_page(visit) {
+    let list = if object.as_ref().is_some_and(is_oauth_client) || is_app_page(visit) {
         Url::AllApps
     } else {
         let kind = object.as_ref().and_then(ListKind::for_object);
