@@ -20,12 +20,13 @@ use quorid_runtime::{
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    time::timeout,
+    time::{Instant, timeout, timeout_at},
 };
 use tokio_rustls::{TlsConnector, client::TlsStream, rustls::ClientConfig};
 use tonic::transport::{Channel, Endpoint};
 
-/// Time-out of the TLS handshake with another server.
+/// Minimum time-out of the TLS handshake with another server. The handshake also gets the time that
+/// the TCP connection has not used: a stalled host accepts connections at once, but answers late.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Time without data after which a connection to another server gets a ping, and time-out of the
@@ -143,10 +144,11 @@ impl PeerDialer {
             let reason = format!("{address} does not {what}");
             move |_| io::Error::new(io::ErrorKind::TimedOut, reason)
         };
+        let deadline = Instant::now() + self.connects_within();
         let connected = timeout(self.connect_timeout, self.network.connect(address)).await;
         let stream = connected.map_err(timed_out("answer"))??;
         let tls = TlsConnector::from(Arc::clone(&self.tls.config.borrow()));
-        let handshake = timeout(HANDSHAKE_TIMEOUT, tls.connect(server_name, stream)).await;
+        let handshake = timeout_at(deadline, tls.connect(server_name, stream)).await;
         handshake.map_err(timed_out("complete the TLS handshake"))?
     }
 }

@@ -421,7 +421,8 @@ pub(crate) async fn enlist(
         server_id,
         name: server.name.clone(),
     };
-    match timeout(HELLO_TIMEOUT, client.enlist(request)).await {
+    let time_limit = HELLO_TIMEOUT.max(dialer.connects_within());
+    match timeout(time_limit, client.enlist(request)).await {
         Ok(answer) => Ok(FeatureLevel(answer?.into_inner().level)),
         Err(_) => Err(Status::deadline_exceeded("no answer")),
     }
@@ -435,7 +436,8 @@ pub(crate) async fn hello(
     other: &NamedServer,
 ) -> Result<proto::HelloResponse, Status> {
     let mut client = PeerClient::new(dialer.channel(other));
-    match timeout(HELLO_TIMEOUT, client.hello(hello_request(config, other))).await {
+    let time_limit = HELLO_TIMEOUT.max(dialer.connects_within());
+    match timeout(time_limit, client.hello(hello_request(config, other))).await {
         Ok(answer) => answer.map(tonic::Response::into_inner),
         Err(_) => Err(Status::deadline_exceeded("no answer")),
     }

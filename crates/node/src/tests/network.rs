@@ -15,6 +15,7 @@ use openraft::{
     network::{RPCOption, RaftNetworkFactory as _, v2::RaftNetworkV2 as _},
     raft::{AppendError, ConflictHint, VoteRequest},
 };
+use parking_lot::Mutex;
 use quorid_net::{named_server::NamedServer, tls::PeerTlsClientConfig};
 use quorid_runtime::{
     revoked::RevocationList,
@@ -22,7 +23,11 @@ use quorid_runtime::{
 };
 use quorid_storage::{LogPayload, RaftLogPosition, StoredRaftVote};
 use rustls::{RootCertStore, crypto::ring};
-use tokio::{sync::watch, time::timeout};
+use tokio::{
+    io::{DuplexStream, duplex},
+    sync::watch,
+    time::{Instant, timeout},
+};
 
 use crate::{
     RaftTimingPreset,
@@ -60,6 +65,23 @@ impl Network for UnresponsiveTestNetwork {
     fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<BoxedIo>> {
         self.0.fetch_add(1, Ordering::Relaxed);
         Box::pin(std::future::pending())
+    }
+
+    fn bind<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn ConnectionListener>>> {
+        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+}
+
+/// A simulated network whose servers accept connections, and never answer on them.
+#[derive(Default)]
+struct StalledTestNetwork(Mutex<Vec<DuplexStream>>);
+
+impl Network for StalledTestNetwork {
+    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<BoxedIo>> {
+        let (client, server) = duplex(4096);
+        self.0.lock().push(server);
+        let client: BoxedIo = Box::new(client);
+        Box::pin(async { Ok(client) })
     }
 
     fn bind<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn ConnectionListener>>> {
@@ -162,6 +184,17 @@ async fn a_connection_attempt_continues_after_the_time_out_of_a_vote() {
         assert!(matches!(outcome, Err(RPCError::Timeout(_))));
         assert_eq!(network.0.load(Ordering::Relaxed), 1);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handshake_with_a_stalled_server_gets_the_unused_time_for_connecting() {
+    let peers = peers(&Arc::new(StalledTestNetwork::default()));
+    let dialer = peers.standing().dialer();
+    let began = Instant::now();
+    let certificate = dialer.certificate(&member().server).await;
+    let error = certificate.expect_err("no answer");
+    assert_eq!(error.kind(), io::ErrorKind::TimedOut, "{error}");
+    assert_eq!(began.elapsed(), dialer.connects_within());
 }
 
 #[tokio::test(start_paused = true)]
