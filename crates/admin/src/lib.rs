@@ -21,6 +21,7 @@ pub mod document;
 mod error;
 pub mod export;
 mod files;
+pub mod forward;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod groups;

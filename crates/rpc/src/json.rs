@@ -31,6 +31,7 @@ use axum::{
 use http::{HeaderMap, HeaderValue, StatusCode, header, request::Parts};
 use quorid_admin::{
     call::{Call, REVISION_HEADER},
+    forward::call_anywhere,
     status,
 };
 use quorid_frontend::{
@@ -177,7 +178,7 @@ async fn call(
                 .await?;
         }
     }
-    let answer = forward::call_anywhere(frontend, &caller, route, request.message.into()).await?;
+    let answer = call_anywhere(call, &route.grpc_path, route.call, request.message.into()).await?;
     let mut response = respond(route, &answer.value, request.dry_run);
     let revision = HeaderValue::from(answer.revision.0);
     response.headers_mut().insert(REVISION_HEADER, revision);
