@@ -1,36 +1,38 @@
 //! Passes the calls that only the leader can execute from a follower to the leader. A gRPC client
-//! follows `NOT_LEADER` itself, but a client of the public URL cannot choose its server.
+//! follows `NOT_LEADER` itself, but a client of the public URL cannot choose its server, and
+//! neither can a plan that runs on a server.
 
 use prost::bytes::Bytes;
 use quorid_api::Reason;
 use quorid_directory::Revision;
-use quorid_service::AtRevision;
+use quorid_service::{AtRevision, IfNotLeader};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
 use crate::{call::Call, methods::UnaryMethod, status};
 
 /// The only methods that a follower forwards and a leader accepts. All of them need the Admin role.
-pub const METHODS: [&str; 8] = [
+pub const METHODS: [&str; 9] = [
     "/quorid.v1.Cluster/AddServer",
     "/quorid.v1.Cluster/MoveServer",
     "/quorid.v1.Cluster/RaiseLevel",
     "/quorid.v1.Cluster/RemoveServer",
     "/quorid.v1.Cluster/ReplaceServer",
     "/quorid.v1.Cluster/TransferLeadership",
+    "/quorid.v1.Sso/ChangeSso",
     "/quorid.v1.Sso/RenewKeys",
     "/quorid.v1.Sso/SetIssuer",
 ];
 
 /// Calls the method with this gRPC path at this server, or else at the leader if it needs the
-/// leader.
+/// leader and the caller allows forwarding.
 pub async fn call_anywhere(
     call: Call<'_>,
     path: &str,
     method: UnaryMethod,
     request: Bytes,
 ) -> Result<AtRevision<Bytes>, Status> {
-    if !METHODS.contains(&path) {
+    if call.caller.if_not_leader == IfNotLeader::Refuse || !METHODS.contains(&path) {
         return method(call, request).await;
     }
     let result = method(call, request.clone()).await;

@@ -11,6 +11,7 @@ use tonic::{Response, Status};
 
 use crate::{
     call::{Call, answer, note_revision, revision_in},
+    forward::call_anywhere,
     methods::unary_method,
     status,
 };
@@ -51,7 +52,8 @@ impl LocalServer for ThisServer {
 impl ThisServer {
     async fn answer(self, path: &str, request: Bytes) -> Result<Response<Bytes>, Status> {
         let method = unary_method(path).expect("the client sends only unary methods of the API");
-        match method(Call::new(&self.frontend, &self.caller), request).await {
+        let call = Call::new(&self.frontend, &self.caller);
+        match call_anywhere(call, path, method, request).await {
             Ok(response) => Ok(answer(response.value, response.revision)),
             Err(mut status) => {
                 if revision_in(status.metadata()).is_none() {

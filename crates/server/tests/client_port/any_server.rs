@@ -7,13 +7,14 @@ use prost_types::FieldMask;
 use quorid_api::{
     IF_NOT_LEADER_HEADER,
     proto::{
-        Account, AddAttributeRequest, AttributeDefinition, AttributeEdit, ChangeMembersRequest,
-        CheckPasswordRequest, CreateAccountRequest, CreateGroupRequest, DeleteAccountRequest,
-        FreeNameRequest, GetAccountRequest, GetSettingsRequest, GetSsoRequest, Group,
-        ListAccountsRequest, ListAttributesRequest, ListChangesRequest, ListHistoryRequest,
-        ListMembersRequest, PurgeRequest, RestoreRequest, RevertChangeRequest, Revocation,
-        RevokeCertificatesRequest, UpdateAccountRequest, accounts_client::AccountsClient,
-        attribute_edit::Action, changes_client::ChangesClient, deleted_client::DeletedClient,
+        Account, AddAttributeRequest, ApplyDocumentRequest, AttributeDefinition, AttributeEdit,
+        ChangeMembersRequest, CheckPasswordRequest, CreateAccountRequest, CreateGroupRequest,
+        DeleteAccountRequest, FreeNameRequest, GetAccountRequest, GetSettingsRequest,
+        GetSsoRequest, Group, ListAccountsRequest, ListAttributesRequest, ListChangesRequest,
+        ListHistoryRequest, ListMembersRequest, PurgeRequest, RestoreRequest, RevertChangeRequest,
+        Revocation, RevokeCertificatesRequest, UpdateAccountRequest,
+        accounts_client::AccountsClient, attribute_edit::Action, changes_client::ChangesClient,
+        deleted_client::DeletedClient, documents_client::DocumentsClient,
         groups_client::GroupsClient, revocation::Holder, schema_client::SchemaClient,
         sso_client::SsoClient,
     },
@@ -406,12 +407,25 @@ async fn a_server_without_a_majority_answers_no_quorum() {
     assert_eq!(refusal(created), no_majority);
 }
 
-/// The console's plans read it at their own server.
+/// Plans run at the server that was asked, but only the leader can create the cluster secret.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_shows_the_configuration_of_single_sign_on() {
-    let [_leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
-    let mut admin = SsoClient::new(follower.connect_as_admin().await);
-    admin.get_sso(GetSsoRequest {}).await.expect("shown");
+async fn a_follower_sets_up_and_shows_single_sign_on() {
+    let [leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
+    let channel = follower.connect_as_admin().await;
+    let apply = ApplyDocumentRequest {
+        document: "[sso]\nissuer = \"https://id.example.org\"\n".into(),
+        ..ApplyDocumentRequest::default()
+    };
+    let mut documents = DocumentsClient::new(channel.clone());
+    let plan = documents.apply_document(apply).await.expect("applied");
+    assert_eq!(plan.into_inner().error, None);
+    let mut audit = leader.audit();
+    let lines = audit.until(|line| line["action"] == "configure_sso").await;
+    assert_eq!(lines.last().expect("a line")["actor"], "operator root");
+
+    let mut admin = SsoClient::new(channel);
+    let shown = admin.get_sso(GetSsoRequest {}).await.expect("shown");
+    assert_eq!(shown.into_inner().issuer, "https://id.example.org");
 
     let mut for_leader = Request::new(GetSsoRequest {});
     let refuse = MetadataValue::from_static("refuse");
