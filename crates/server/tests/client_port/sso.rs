@@ -30,6 +30,7 @@ mod one_grant;
 mod prompts;
 mod providers;
 mod provisioning;
+mod read_scope;
 mod refresh;
 mod remedies;
 mod round_trips;
