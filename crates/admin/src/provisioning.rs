@@ -12,7 +12,7 @@ use quorid_api::{
     AccountName, AttributeEdit, Client, Error as ApiError, Read, Reason, Receiver,
     proto::{TestReceiverResponse, control_receiver_request::Control},
 };
-use quorid_directory::{AttributeSyntax, provisioning::Protocol};
+use quorid_directory::{AttributeSyntax, is_same_origin, provisioning::Protocol};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::provisioning::{State, check_secret, normalize_header, webhook_secret};
 use zeroize::Zeroizing;
@@ -183,6 +183,14 @@ pub async fn remove(app: AccountName, targets: &[Receiver], client: &Client) -> 
     }
     let updated = client.update_account(account_update(app, edits)).await?;
     Ok(updated.login_name)
+}
+
+/// Whether a target keeps its SCIM token or its header with this URL and this token URL, which is
+/// empty if there is none.
+pub(crate) fn keeps_credential(stored: &Receiver, url: &str, token_url: &str) -> bool {
+    let options = stored.options.as_ref();
+    let stored_token_url = options.map_or("", |options| &options.token_address);
+    is_same_origin(&stored.address, url) && is_same_origin(stored_token_url, token_url)
 }
 
 /// Generates a secret for signing webhooks.

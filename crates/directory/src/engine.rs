@@ -4,6 +4,7 @@
 pub(crate) mod command;
 pub(crate) mod deadline;
 pub(crate) mod decide;
+pub(crate) mod destinations;
 pub(crate) mod draft;
 pub(crate) mod event;
 pub(crate) mod execute;

@@ -84,6 +84,7 @@ pub use engine::{
     },
     deadline::{Deadline, DueTask},
     decide::{Decision, decide, decide_with, reject_above_level},
+    destinations::is_same_origin,
     draft::Draft,
     event::{
         CommandOutcome, CommandReply, Effect, ObjectChangeKind, ObjectChangeSummary,

@@ -17,7 +17,11 @@ use super::{
     file::ReceiverEntry,
     object::Object,
 };
-use crate::{Change, Error, Result, model::names::builtin_row, provisioning::ScimOptions};
+use crate::{
+    Change, Error, Result,
+    model::names::builtin_row,
+    provisioning::{ScimOptions, keeps_credential},
+};
 
 /// A target that is added, changed or removed.
 pub(super) struct Step {
@@ -57,8 +61,20 @@ impl Step {
         let stored = targets.iter().find(|target| {
             target.app.eq_ignore_ascii_case(&entry.app) && target.protocol == protocol.as_str()
         });
-        let secret = changed_secret(entry, protocol, stored)?;
-        let header = changed_header(entry, stored)?;
+        // At a new destination, a SCIM token or a header counts as not stored.
+        let token_url = entry.token_address.as_deref().unwrap_or_default();
+        let unmoved = stored.filter(|target| keeps_credential(target, address, token_url));
+        let secret = match protocol {
+            Protocol::Scim => changed_secret(entry, protocol, unmoved)?,
+            Protocol::Webhook => changed_secret(entry, protocol, stored)?,
+        };
+        let has_header = stored.is_some_and(|target| !target.header_fingerprint.is_empty());
+        if has_header && unmoved.is_none() && entry.header.is_none() {
+            return Err(Error::input(
+                "it needs a header_file, because its host changes",
+            ));
+        }
+        let header = changed_header(entry, unmoved)?;
         // A webhook URL often contains a secret, so hide its value.
         let mut changes = app.describe(schema, app.stored(directory));
         for change in &mut changes {

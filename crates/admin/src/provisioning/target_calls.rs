@@ -12,7 +12,9 @@ use quorid_service::{
 };
 use zeroize::Zeroizing;
 
-use super::{ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, remove};
+use super::{
+    ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, keeps_credential, remove,
+};
 use crate::{
     Error, ErrorKind,
     call::{Call, CallResult},
@@ -65,43 +67,50 @@ impl Call<'_> {
     }
 
     pub(crate) async fn update_target(self, request: UpdateTargetRequest) -> CallResult<Receiver> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_admin(self.caller, "managing provisioning")
+            .await?;
         let given = request.target.clone().unwrap_or_default();
         let app = AccountName::meant_by(&given.app);
+        let old = self.target(&app.to_string(), &given.protocol).await?.value;
         let stored = UpdateTargetRequest {
-            target: Some(self.target(&app.to_string(), &given.protocol).await?.value),
+            target: Some(old.clone()),
             ..UpdateTargetRequest::default()
         };
         let mask = request.update_mask.as_ref();
         let merged = patch::merge("UpdateTargetRequest", &stored, &request, mask)?;
         let target = merged.target.unwrap_or_default();
-        // Validate the header now, so that a rejected request changes nothing.
-        normalize_header(&merged.header)?;
+        let secret = Zeroizing::new(request.secret);
         let spec = spec(&target, None, &merged.header)?;
         let client = self.client();
         let edits = spec.edits(&Names::read(&client, Read::Stale).await?)?;
-        let update = account_update(app.clone(), edits);
         let sets_header = spec.protocol == Protocol::Webhook
             && mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "header"));
-        let set_header = |header| {
+        // Validate the credentials now, so that a rejected request changes nothing.
+        normalize_header(&merged.header)?;
+        if !secret.is_empty() {
+            check_secret(spec.protocol, &secret)
+                .map_err(|why| CallError::invalid_setting("secret", why))?;
+        }
+        check_destination(&old, &spec, !secret.is_empty(), sets_header)?;
+
+        let update = account_update(app.clone(), edits);
+        let control = |control| {
             let protocol = given.protocol.clone();
-            self.control(
-                app.to_string(),
-                protocol,
-                Control::Header(header),
-                String::new(),
-            )
+            self.control(app.to_string(), protocol, control, String::new())
         };
-        let keeps_url = stored
-            .target
-            .is_some_and(|old| old.address == target.address);
-        if sets_header && !keeps_url {
+        if sets_header && old.address != target.address {
             // Neither URL may get the header of the other, so the webhook has none in between.
             client.dry_run().update_account(update.clone()).await?;
-            set_header(String::new()).await?;
+            control(Control::Header(String::new())).await?;
         }
         client.update_account(update).await?;
         if sets_header {
-            set_header(merged.header).await?;
+            control(Control::Header(merged.header)).await?;
+        }
+        if !secret.is_empty() {
+            control(Control::Secret(secret.to_string())).await?;
         }
         if self.caller.dry_run {
             return self.at_current_revision(target);
@@ -213,6 +222,27 @@ impl Call<'_> {
         })?;
         Ok(AtRevision { value, revision })
     }
+}
+
+/// Rejects a new destination for a target's stored credential unless the request replaces it. The
+/// rules would remove the credential, which would stop the target.
+fn check_destination(
+    stored: &Receiver,
+    new: &TargetSpec,
+    sets_secret: bool,
+    sets_header: bool,
+) -> Result<(), CallError> {
+    let token_url = new.scim.token_address.as_deref().unwrap_or_default();
+    if keeps_credential(stored, &new.address, token_url) {
+        return Ok(());
+    }
+    let missing = match new.protocol {
+        Protocol::Scim if !sets_secret && !stored.secret_fingerprint.is_empty() => "secret",
+        Protocol::Webhook if !sets_header && !stored.header_fingerprint.is_empty() => "header",
+        Protocol::Scim | Protocol::Webhook => return Ok(()),
+    };
+    let why = format!("the {missing} is missing; send it again when you change the host of a URL");
+    Err(CallError::invalid_setting(missing, why))
 }
 
 /// Converts a target to a spec. Fails if it has options of the other protocol.

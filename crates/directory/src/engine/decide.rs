@@ -14,6 +14,7 @@ use crate::{
     engine::{
         command::{Command, Operation, RequestFingerprint},
         deadline::follow_validity,
+        destinations::follow_destinations,
         event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent},
         execute::{Execution, ExecutionError, OperationExecution},
         level::FeatureLevel,
@@ -251,6 +252,7 @@ fn add_events<V: StateView>(
         events.extend(follow_addresses(view, revision, record)?);
         events.extend(follow_departure(view, revision, record, changed, events)?);
         events.extend(follow_rename(view, record, events)?);
+        follow_destinations(view, revision, record, events)?;
     }
     let summary = ObjectChangeSummary::new(*change_kind, changed);
     Ok(Effect::Object(summary))

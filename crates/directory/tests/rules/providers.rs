@@ -177,6 +177,21 @@ fn only_the_present_secret_of_an_enabled_provider_vouches() {
 }
 
 #[test]
+fn a_new_issuer_removes_the_secret_from_level_16_on() {
+    for (level, keeps_secret) in [
+        (FeatureLevel::OLDEST_SERVED, true),
+        (FeatureLevel::SUPPORTED, false),
+    ] {
+        let mut log = directory_at(level);
+        let edits = vec![set("provider_issuer", "https://idp.example/tenant")];
+        log.run(change(by_login("acme"), edits)).expect("changed");
+        let tokens = log.directory.tokens();
+        assert_eq!(tokens.contains_key(&token_id(ACME)), keeps_secret);
+        assert!(tokens.contains_key(&token_id(OTHER)));
+    }
+}
+
+#[test]
 fn a_provider_does_only_what_its_settings_allow() {
     let mut log = directory();
     let not_allowed = Err(Rejection::Provider(Refusal::NotAllowed));

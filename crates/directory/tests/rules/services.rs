@@ -1,11 +1,14 @@
 //! Tests of the rules for service accounts, with which programs log in.
 
 use crate::support::{
-    CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, create,
+    CommandExecutingTestDirectory, account_id, admin, by_group_name, by_login, change, create,
     create_group, delete, logged_in, members, set, verifier,
 };
+use crate::tokens::ask_at;
 use quorid_directory::{
-    Action, ObjectKind, Operation, Principal, Rejection, Role, SchemaViolation, Time, authorize,
+    Action, ObjectKind, Operation, Principal, Rejection, Role, SchemaViolation, StateView as _,
+    Time, authorize,
+    provisioning::{Control, ControlRequest, Protocol, TargetId},
 };
 
 fn create_service(id: u8, name: &str) -> Operation {
@@ -77,6 +80,46 @@ fn only_user_managers_create_services_and_unauthenticated_clients_cannot_change_
             role
         })
     );
+}
+
+#[test]
+fn a_target_keeps_its_credential_only_at_the_same_origin() {
+    use Protocol::{Scim, Webhook};
+    for (protocol, attribute, url, is_kept) in [
+        (Scim, "scim_address", "https://wiki.example/v2", true),
+        (Scim, "scim_address", "https://wiki.example:8443/in", false),
+        (Scim, "scim_address", "https://other.example/in", false),
+        (Scim, "scim_token_address", "https://other.example", false),
+        (Scim, "webhook_address", "https://other.example", true),
+        (Webhook, "webhook_address", "https://wiki.example", true),
+        (Webhook, "webhook_address", "https://other.example", false),
+    ] {
+        let mut log = CommandExecutingTestDirectory::new();
+        log.run(create_service(1, "wiki")).expect("created");
+        let urls = ["scim_address", "webhook_address"];
+        let edits = urls.map(|name| set(name, "https://wiki.example/in")).into();
+        log.run(change(by_login("wiki"), edits)).expect("added");
+        let control = Operation::ControlTarget(ControlRequest {
+            app: by_login("wiki"),
+            protocol,
+            control: match protocol {
+                Scim => Control::SetSecret(vec![1]),
+                Webhook => Control::SetHeader(vec![1]),
+            },
+        });
+        ask_at(&mut log, 1, admin(), control).result.expect("set");
+
+        let edits = vec![set(attribute, url)];
+        log.run(change(by_login("wiki"), edits)).expect("moved");
+
+        let app = account_id(1);
+        let Ok(target) = log
+            .directory
+            .provisioning_target(&TargetId { app, protocol });
+        let target = target.expect("it stays");
+        let has_credential = !target.secrets.is_empty() || !target.header.is_empty();
+        assert_eq!(has_credential, is_kept, "{attribute}={url}");
+    }
 }
 
 #[test]

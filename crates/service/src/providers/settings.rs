@@ -1,10 +1,11 @@
 //! The operations of admins: listing, saving and testing providers.
 
 use quorid_directory::{
-    APP_NAME, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME, ObjectId,
-    ObjectKind, ObjectSelector, PROVIDER_ADMITS, PROVIDER_CLIENT_ID, PROVIDER_CREATES,
-    PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_PRESET,
-    PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema, TokenId, TokenSelector,
+    APP_NAME, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, FeatureLevel,
+    LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, PROVIDER_ADMITS,
+    PROVIDER_CLIENT_ID, PROVIDER_CREATES, PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK,
+    PROVIDER_LINKS_BY, PROVIDER_PRESET, PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR,
+    Schema, TokenId, TokenSelector,
     providers::{Link, Permission, Step},
 };
 use strum::IntoStaticStr;
@@ -156,7 +157,10 @@ impl Providers<'_> {
             Some(stored) => {
                 let target = ObjectSelector::AccountId(stored.account.id);
                 let change = ChangeRequest::new(target, edits);
+                // From this level on, the change itself revokes the secret.
+                let is_old_level = service.node.read()?.level()? < FeatureLevel::SAFE_DEFAULTS;
                 if let Some(old_secret) = &stored.secret
+                    && is_old_level
                     && stored.settings.issuer != settings.issuer
                     && !caller.dry_run
                 {
