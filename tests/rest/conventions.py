@@ -28,6 +28,7 @@ from testkit.processes import is_open
 PROXY_PORT = free_port()
 HTTPS_PORT = free_port()
 SECRET = "s3cret-that-must-not-be-quoted"
+HOOK_PATH = "0pen5esame"
 # Generous for a busy host. A parser that is quadratic or waits for more input takes longer.
 QUICK_S = 5
 VERSIONS = ("etag", "update_time")
@@ -315,6 +316,29 @@ def etags(site: Site) -> None:
         check_problem(f"{path}: {header}", api.send("PATCH", path, {}, {header: '"1"'}), 400, header)
 
 
+def stored_secrets(site: Site) -> None:
+    """A stored secret goes to no new host, and a read-only token sees no webhook's path"""
+    api = site.api
+    elsewhere = {"url": f"https://{site.closed.replace('127.0.0.1', 'localhost')}/in"}
+    target = {"app": "gitea", "url": f"https://{site.closed}/in", "paused": True}
+    for protocol, field, value in [("scim", "secret", SECRET), ("webhook", "header", f"X-Key: {SECRET}")]:
+        path = f"/provisioning-targets/gitea/{protocol}"
+        api.call("POST", "/provisioning-targets", target | {"protocol": protocol, field: value})
+        check_problem(f"{protocol}: a new host", api.send("PATCH", path, elsewhere), 400, field)
+        check(f"{protocol}: with its {field}", api.send("PATCH", path, elsewhere | {field: value}).status, 200)
+        api.call("DELETE", path)
+
+    api.call("POST", "/provisioning-targets", target | {"protocol": "webhook", "url": f"{target['url']}/{HOOK_PATH}"})
+    api.call("POST", "/service-accounts", {"name": "monitor"})
+    api.call("POST", "/groups/admins/members", {"member_services": ["monitor"]})
+    token = api.call("POST", "/service-accounts/monitor/tokens", {"label": "read"})["secret"]
+    reader = Api(api.origin, site.cluster.authority, token)
+    for path in ["/provisioning-targets/gitea/webhook", "/service-accounts/gitea", "/service-accounts/gitea/changes"]:
+        shown = [f"/{HOOK_PATH}" in json.dumps(client.get(path)) for client in (api, reader)]
+        check(f"{path}: who sees the path", shown, [True, False])
+    api.call("DELETE", "/provisioning-targets/gitea/webhook")
+
+
 def errors(site: Site) -> None:
     """Missing objects, paths and methods and other media types get problem+json"""
     api = site.api
@@ -563,6 +587,7 @@ TESTS: list[Callable[[Site], None]] = [
     ports,
     patches,
     etags,
+    stored_secrets,
     errors,
     bad_bodies,
     extremes,

@@ -103,7 +103,7 @@ pub use self::{
         LoginCredentials, ObjectWithParentGroups, PasswordChange, ReadConsistency,
         ReferencedAccount, VisibleObject,
     },
-    secret_fingerprint::secret_fingerprint,
+    secret_fingerprint::{hide_fingerprint, secret_fingerprint},
     site::{AcmeKeys, ClusterCertificates},
     sources::{BindOutcome, SourceClient, Sources},
 };

@@ -13,3 +13,11 @@ pub fn secret_fingerprint(secret: &[u8]) -> String {
             .finalize()[..6],
     )
 }
+
+/// Replaces the fingerprint of a secret, against which a read-only token could test guesses
+/// offline. The result still shows whether a secret is stored.
+pub fn hide_fingerprint(fingerprint: &mut String) {
+    if !fingerprint.is_empty() {
+        "hidden".clone_into(fingerprint);
+    }
+}

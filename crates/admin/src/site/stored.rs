@@ -16,7 +16,8 @@ use quorid_outbound::{
     email::{EmailSettings, MailTlsMode},
 };
 use quorid_service::{
-    AtRevision, ServiceError, SiteUpdate, SsoUpdate, SsoUpdateError, secret_fingerprint,
+    AtRevision, ServiceError, SiteUpdate, SsoUpdate, SsoUpdateError, hide_fingerprint,
+    secret_fingerprint,
 };
 use tokio::time::timeout;
 use zeroize::Zeroizing;
@@ -36,15 +37,15 @@ impl Call<'_> {
         let report = self.frontend.all_servers().await?.site();
         let fingerprint = |wrapped: Option<&Vec<u8>>| {
             let secret = wrapped.and_then(|wrapped| sso.site_secret(wrapped));
-            secret.map_or_else(String::new, |secret| secret_fingerprint(secret.as_bytes()))
+            let mut fingerprint =
+                secret.map_or_else(String::new, |secret| secret_fingerprint(secret.as_bytes()));
+            if is_read_only {
+                hide_fingerprint(&mut fingerprint);
+            }
+            fingerprint
         };
-        let email = site.value.mail.as_ref();
-        let mut mail_secret_fingerprint = fingerprint(email.map(|email| &email.secret));
-        if is_read_only {
-            hide_fingerprint(&mut mail_secret_fingerprint);
-        }
         Ok(site.map(|site| SiteSettings {
-            mail_secret_fingerprint,
+            mail_secret_fingerprint: fingerprint(site.mail.as_ref().map(|email| &email.secret)),
             bucket_secret_fingerprint: fingerprint(
                 site.backups.bucket.as_ref().map(|bucket| &bucket.secret),
             ),
@@ -255,14 +256,6 @@ async fn with_test_timeout<E>(
     match timeout(TEST_TIMEOUT, test).await {
         Ok(tested) => tested.map_err(TestError::Failed),
         Err(_) => Err(TestError::Timeout),
-    }
-}
-
-/// Replaces the fingerprint of a password, against which a read-only token could test guesses
-/// offline. The result still shows whether a password is stored.
-pub(crate) fn hide_fingerprint(fingerprint: &mut String) {
-    if !fingerprint.is_empty() {
-        "hidden".clone_into(fingerprint);
     }
 }
 

@@ -8,10 +8,12 @@ use quorid_directory::{
     LdapSource, Revision, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,
 };
 use quorid_frontend::invalid;
-use quorid_service::{AtRevision, ServiceError, SsoUpdateError, secret_fingerprint};
+use quorid_service::{
+    AtRevision, ServiceError, SsoUpdateError, hide_fingerprint, secret_fingerprint,
+};
 use zeroize::Zeroizing;
 
-use crate::{call::Call, convert::timestamp, site::stored::hide_fingerprint};
+use crate::{call::Call, convert::timestamp};
 
 /// Maximum number of servers of one source. A login may wait for each of them.
 const URLS_MAX: usize = 4;

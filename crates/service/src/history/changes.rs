@@ -578,7 +578,11 @@ impl History<'_> {
             // `client_view` limits a client with `own` to the addresses in changes of its own
             // account.
             addresses: is_admin || own.is_some(),
-            secret_paths: is_admin,
+            secret_paths: is_admin
+                && self
+                    .service
+                    .permissions()
+                    .may_operate(caller, view, principal),
             own,
             member_names: usize::MAX,
         })

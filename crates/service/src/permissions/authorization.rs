@@ -255,6 +255,24 @@ impl Permissions<'_> {
             return Ok(Visibility::without_roles(view.schema(), has_certificate));
         }
         let roles = usable_roles(caller, view, principal)?;
-        Ok(Visibility::of_account(view, principal.account(), &roles)?)
+        let sees_secret_paths =
+            roles.contains(&Role::Operator) && self.may_operate(caller, view, principal);
+        Ok(Visibility::of_account(
+            view,
+            principal.account(),
+            &roles,
+            sees_secret_paths,
+        )?)
+    }
+
+    /// Whether the principal may make an admin's changes, which a read-only token may not.
+    pub(crate) fn may_operate(
+        self,
+        caller: &Caller,
+        view: &ReadView,
+        principal: &Principal,
+    ) -> bool {
+        self.check_permission(caller, view, principal, Action::Operate)
+            .is_ok()
     }
 }

@@ -68,11 +68,12 @@ impl Visibility {
         view: &ReadView,
         own: Option<ObjectId>,
         roles: &BTreeSet<Role>,
+        sees_secret_paths: bool,
     ) -> Result<Self, Fault> {
         let mut visibility = Self {
             is_staff: !roles.is_empty(),
             sees_addresses: roles.contains(&Role::Operator),
-            sees_secret_paths: roles.contains(&Role::Operator),
+            sees_secret_paths,
             own,
             ..Self::all(view.schema())
         };

@@ -11,7 +11,7 @@ use quorid_directory::{
 use strum::IntoStaticStr;
 
 use super::{Error, Preset, Provider, Providers, SECRET, Settings, invalid};
-use crate::{AtRevision, Caller, ChangeRequest, CreateRequest};
+use crate::{AtRevision, Caller, ChangeRequest, CreateRequest, hide_fingerprint};
 
 const MANAGING: &str = "managing providers";
 const SECRET_BYTES_MAX: usize = 2_048;
@@ -83,15 +83,22 @@ impl Providers<'_> {
         caller: &Caller,
         name: Option<&str>,
     ) -> Result<AtRevision<Vec<Status>>, Error> {
-        let view = self.service.read_as_admin(caller, MANAGING).await?;
+        self.service.read_as_admin(caller, MANAGING).await?;
+        let is_read_only = self.service.permissions().is_read_only(caller).await?;
+        let view = self.service.node.read()?;
         let providers = match name {
             Some(name) => Provider::find(&view, name)?.into_iter().collect(),
             None => Provider::all(&view)?,
         };
-        let statuses = providers
+        let mut statuses: Vec<_> = providers
             .into_iter()
             .map(|provider| self.status(provider))
             .collect::<Result<_, _>>()?;
+        if is_read_only {
+            for status in &mut statuses {
+                hide_fingerprint(&mut status.secret_fingerprint);
+            }
+        }
         Ok(AtRevision::read_from(&view, statuses)?)
     }
 

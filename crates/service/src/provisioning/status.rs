@@ -13,7 +13,7 @@ use strum::IntoStaticStr;
 
 use super::{Deliveries, TargetView};
 use crate::{
-    AtRevision, Caller, ServiceError,
+    AtRevision, Caller, ServiceError, hide_fingerprint,
     model::objects::{object_or_deleted, or_rejected},
     secret_fingerprint,
 };
@@ -111,6 +111,15 @@ impl State {
 }
 
 impl Status {
+    /// Removes what is a secret or lets a reader guess one, for a read-only token.
+    fn hide_secrets(&mut self) {
+        hide_fingerprint(&mut self.secret_fingerprint);
+        hide_fingerprint(&mut self.header_fingerprint);
+        self.account.hide_secret_path();
+        let url = self.account.text(self.id.protocol.url_attribute());
+        url.clone_into(&mut self.address);
+    }
+
     /// Explains the state to an admin.
     #[must_use]
     pub fn explanation(&self) -> String {
@@ -158,6 +167,7 @@ impl Deliveries<'_> {
             .permissions()
             .authorize(caller, Action::ReadConfiguration, what)
             .await?;
+        let is_read_only = self.service.permissions().is_read_only(caller).await?;
         let view = self.service.node.read()?;
         let app = match app {
             Some(selector) => Some(or_rejected(&view, view.find(selector)?)?.id),
@@ -179,6 +189,9 @@ impl Deliveries<'_> {
                 if !target.header.is_empty() {
                     status.header_fingerprint = secret_fingerprint(target.header.as_bytes());
                 }
+            }
+            if is_read_only {
+                status.hide_secrets();
             }
             all.push(status);
         }
