@@ -10,7 +10,8 @@
 use crate::{
     engine::{
         event::StateChangeEvent,
-        execute::{ExecutionError, OperationExecution, RuleResult, reject_violation},
+        execute::{ExecutionError, OperationExecution, RuleResult, reject, reject_violation},
+        rejection::Rejection,
         view::StateView,
     },
     groups::members::{DirectoryLimit, check_limit},
@@ -123,6 +124,8 @@ pub struct SourceRun {
 /// A change of one source. Each needs the admin role.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SourceStep {
+    /// Creates a source. It is rejected if one has the name.
+    Create(SourceSettings),
     /// Creates a source, or replaces its settings.
     Set(SourceSettings),
     /// Removes the source with this name. Its users, groups and holds stay.
@@ -265,7 +268,8 @@ impl SourceStep {
     /// Name of the source that the step changes.
     pub fn name(&self) -> &str {
         match self {
-            Self::Set(SourceSettings { name, .. })
+            Self::Create(SourceSettings { name, .. })
+            | Self::Set(SourceSettings { name, .. })
             | Self::Remove(name)
             | Self::Request { name, .. }
             | Self::Record { name, .. } => name,
@@ -299,7 +303,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut source = before.clone();
         match step {
-            SourceStep::Set(settings) => source
+            SourceStep::Create(_) if before.is_some() => {
+                return reject(Rejection::SourceExists { name });
+            }
+            SourceStep::Create(settings) | SourceStep::Set(settings) => source
                 .get_or_insert_with(new_source)
                 .configure(settings, now),
             SourceStep::Remove(_) => source = None,
@@ -336,7 +343,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         // Only a change of settings gets a history record. It appears as a change of the single
         // sign-on settings, so there is none unless single sign-on is set up.
         let sso = match step {
-            SourceStep::Set(_) | SourceStep::Remove(_) => self.view.sso_configuration()?,
+            SourceStep::Create(_) | SourceStep::Set(_) | SourceStep::Remove(_) => {
+                self.view.sso_configuration()?
+            }
             SourceStep::Request { .. } | SourceStep::Record { .. } => None,
         };
         let change = sso.map(|sso| DirectoryWideChange::SsoConfigured {

@@ -35,7 +35,7 @@ pub(crate) use self::remote::Remote;
 pub use self::{
     links::ShownLink,
     login::{Attempt, Intent, Outcome, ProviderRedirect},
-    settings::{State, Status, check_settings, untestable_reason},
+    settings::{SaveOptions, State, Status, check_settings, untestable_reason},
 };
 use crate::{Caller, DirectoryService, Issuer, SecondFactorError, ServiceError};
 

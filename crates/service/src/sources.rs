@@ -9,8 +9,9 @@ use std::{
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    ClearTextPassword, DirectoryObject, LdapSource, ObjectId, Operation, PasswordSource, Revision,
-    Schema, SourceStep, StateView as _, SyncSource, lacks_stored_password,
+    ClearTextPassword, DirectoryObject, FeatureLevel, LdapSource, ObjectId, ObjectView as _,
+    Operation, PasswordSource, Revision, Schema, SourceStep, StateView as _, SyncSource,
+    lacks_stored_password,
 };
 use quorid_runtime::{
     seams::BoxFuture,
@@ -157,8 +158,17 @@ impl<'a> Sources<'a> {
     }
 
     /// Makes an admin's change, and returns its revision.
-    pub async fn change(self, caller: &Caller, step: SourceStep) -> Result<Revision, ServiceError> {
+    pub async fn change(
+        self,
+        caller: &Caller,
+        mut step: SourceStep,
+    ) -> Result<Revision, ServiceError> {
         let what = "changing a source";
+        // Servers of the previous release know no `Create`.
+        let is_old_level = self.service.node.read()?.level()? < FeatureLevel::SAFE_DEFAULTS;
+        if is_old_level && let SourceStep::Create(settings) = &step {
+            step = SourceStep::Set(settings.clone());
+        }
         let operation = Operation::Source(Box::new(step));
         let proposed = self.service.propose_as_admin(caller, what, None, operation);
         let (accepted, _) = proposed.await?;

@@ -51,6 +51,7 @@ stored_struct! {
 
 stored_oneof! {
     SourceStep as source_step::Step in SourceStep.step, required as "source step" {
+        Create(settings) => Create(settings),
         Set(settings) => Set(settings),
         Remove(name) => Remove(name),
         Request { name, request } => Request(proto::RequestSync { name, request }),

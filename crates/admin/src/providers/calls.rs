@@ -1,7 +1,7 @@
 //! gRPC service `quorid.v1.Providers`: identity providers, and users' links to them.
 
 use quorid_api::{
-    Reason, proto,
+    proto,
     proto::{
         CreateProviderRequest, DeleteProviderRequest, GetProviderRequest, ListProviderLinksRequest,
         ListProviderLinksResponse, ListProvidersRequest, ListProvidersResponse,
@@ -12,7 +12,7 @@ use quorid_api::{
 use quorid_directory::{ObjectId, providers::Permission};
 use quorid_service::{
     AtRevision, ReadConsistency,
-    providers::{Error, Preset, Settings, ShownLink, Status},
+    providers::{Error, Preset, SaveOptions, Settings, ShownLink, Status},
 };
 use zeroize::Zeroizing;
 
@@ -45,7 +45,7 @@ impl Call<'_> {
         Ok(self
             .service
             .providers()
-            .save(self.caller, settings, None, &secret)
+            .save(self.caller, settings, None, &secret, SaveOptions::default())
             .await?
             .map(provider))
     }
@@ -66,20 +66,12 @@ impl Call<'_> {
         let settings = provider.settings.get_or_insert_default();
         settings.name.make_ascii_lowercase();
         let name = &settings.name;
-        let existing = self
-            .service
-            .providers()
-            .list(self.caller, Some(name))
-            .await?;
-        if !existing.value.is_empty() {
-            let why = format!("the identity provider `{name}` already exists");
-            return Err(CallError::already_exists(Reason::LoginNameTaken, why));
-        }
         if settings.preset.is_empty() {
             let preset = Preset::for_issuer(&settings.issuer).or(Preset::for_name(name));
             settings.preset = preset.unwrap_or_default().as_str().to_owned();
         }
-        self.store_provider(provider, &secret).await
+        let options = SaveOptions { creates: true };
+        self.store_provider(provider, &secret, options).await
     }
 
     pub(crate) async fn update_provider(
@@ -104,8 +96,12 @@ impl Call<'_> {
         let mut provider = merged.provider.unwrap_or_default();
         // The request may have the ID in place of the name.
         provider.settings.get_or_insert_default().name = name;
-        self.store_provider(provider, &Zeroizing::new(request.client_secret))
-            .await
+        self.store_provider(
+            provider,
+            &Zeroizing::new(request.client_secret),
+            SaveOptions::default(),
+        )
+        .await
     }
 
     pub(crate) async fn delete_provider(self, request: DeleteProviderRequest) -> CallResult<()> {
@@ -135,6 +131,7 @@ impl Call<'_> {
         self,
         new: proto::Provider,
         secret: &str,
+        options: SaveOptions,
     ) -> CallResult<proto::Provider> {
         let mut settings = settings(new.settings.unwrap_or_default())?;
         for quirk in &new.quirks {
@@ -151,10 +148,13 @@ impl Call<'_> {
         .into_iter()
         .filter_map(|(permission, is_set)| is_set.then_some(permission))
         .collect();
-        let saved =
-            self.service
-                .providers()
-                .save(self.caller, settings, Some(&permissions), secret);
+        let saved = self.service.providers().save(
+            self.caller,
+            settings,
+            Some(&permissions),
+            secret,
+            options,
+        );
         Ok(saved.await?.map(provider))
     }
 

@@ -84,14 +84,13 @@ impl Call<'_> {
 
     pub(crate) async fn create_source(self, request: CreateSourceRequest) -> CallResult<Source> {
         let source = request.source.unwrap_or_default();
-        let name = name_of(&source);
-        let all = self.sources().await?;
-        if select(all, name).is_ok() {
-            let why = format!("the source `{name}` already exists");
-            return Err(CallError::already_exists(Reason::SourceExists, why));
-        }
-        self.store_source(source, request.bind_password, request.skip_test)
-            .await
+        let options = SetSourceRequest {
+            bind_password: request.bind_password,
+            skip_test: request.skip_test,
+            create: true,
+            ..SetSourceRequest::default()
+        };
+        self.store_source(source, options).await
     }
 
     pub(crate) async fn update_source(self, request: UpdateSourceRequest) -> CallResult<Source> {
@@ -107,12 +106,12 @@ impl Call<'_> {
         let ldap_of = |source: &Source| source.settings.clone()?.ldap;
         let keeps_ldap = request.bind_password.is_empty()
             && ldap_of(&source) == stored.source.as_ref().and_then(ldap_of);
-        self.store_source(
-            source,
-            request.bind_password,
-            request.skip_test || keeps_ldap,
-        )
-        .await
+        let options = SetSourceRequest {
+            bind_password: request.bind_password,
+            skip_test: request.skip_test || keeps_ldap,
+            ..SetSourceRequest::default()
+        };
+        self.store_source(source, options).await
     }
 
     pub(crate) async fn delete_source(self, request: DeleteSourceRequest) -> CallResult<()> {
@@ -170,12 +169,8 @@ impl Call<'_> {
         select(self.sources().await?, name)
     }
 
-    async fn store_source(
-        self,
-        source: Source,
-        bind_password: String,
-        skip_test: bool,
-    ) -> CallResult<Source> {
+    /// Stores a source. `options` has all fields but the settings.
+    async fn store_source(self, source: Source, options: SetSourceRequest) -> CallResult<Source> {
         let mut settings = source.settings.clone().unwrap_or_default();
         settings.every_minutes = source.every.map_or(Some(0), whole_minutes).ok_or_else(|| {
             CallError::invalid_setting("every", "the interval must be a whole number of minutes")
@@ -186,9 +181,7 @@ impl Call<'_> {
             .take_if(|ldap| *ldap == LdapSourceSettings::default());
         let request = SetSourceRequest {
             settings: Some(settings),
-            bind_password,
-            skip_test,
-            test_only: false,
+            ..options
         };
         let all = self.set_source(request).await?;
         if self.caller.dry_run {

@@ -94,6 +94,7 @@ impl SourceSpec {
             bind_password: self.secret.as_ref().map_or("", Password::reveal).to_owned(),
             skip_test: is_same_ldap && !self.has_new_secret(stored),
             test_only: false,
+            create: false,
         })
     }
 

@@ -5,7 +5,7 @@
 
 use quorid_api::proto::{self, SetSourceRequest, SourceList, SyncSourceRequest};
 use quorid_directory::{
-    LdapSource, Revision, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,
+    LdapSource, Rejection, Revision, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,
 };
 use quorid_frontend::invalid;
 use quorid_service::{
@@ -44,6 +44,11 @@ impl Call<'_> {
     pub async fn save_source(self, request: SetSourceRequest) -> SourceListResult {
         let requested = request.settings.clone().unwrap_or_default();
         let (name, stored) = self.find_source(&requested.name).await?;
+        // The rules decide this again. Failing now saves the test.
+        if request.create && stored.is_some() {
+            let exists = Rejection::SourceExists { name };
+            return Err(ServiceError::rejected(exists, self.service.revision()).into());
+        }
         if requested.every_minutes > SourceSettings::EVERY_MINUTES_MAX {
             return Err(invalid(
                 "every_minutes",
@@ -77,10 +82,12 @@ impl Call<'_> {
                 is_paused: requested.paused,
                 ldap,
             };
-            self.service
-                .sources()
-                .change(self.caller, SourceStep::Set(settings))
-                .await?;
+            let step = if request.create {
+                SourceStep::Create(settings)
+            } else {
+                SourceStep::Set(settings)
+            };
+            self.service.sources().change(self.caller, step).await?;
         }
         let list = self.sources().await?;
         Ok(list.map(|list| SourceList {

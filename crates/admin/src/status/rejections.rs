@@ -103,6 +103,7 @@ pub(crate) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
                 info(NotFound, Reason::DeletedNotFound).with("group", object)
             }
         }
+        Rejection::SourceExists { .. } => info(AlreadyExists, Reason::SourceExists),
         Rejection::NotReserved { name } => {
             info(FailedPrecondition, Reason::NotReserved).with("login_name", name)
         }

@@ -185,7 +185,9 @@ impl Operation {
                 .as_ref()
                 .is_some_and(|grant| grant.indexes_session),
             Self::RevokeTokens { tokens } => matches!(tokens, TokenSelector::LoginsOfAccount(_)),
-            Self::Source(step) => step.ignores_attributes(),
+            Self::Source(step) => {
+                matches!(**step, crate::SourceStep::Create(_)) || step.ignores_attributes()
+            }
             Self::IssueAdminToken(_) => true,
             Self::AddTimedMembers(timed) => timed.expires.is_some(),
             Self::StageMembers { .. }

@@ -109,6 +109,12 @@ pub enum Rejection {
         /// The username that the request wants to free.
         name: Username,
     },
+    /// A source to create has the name of another one.
+    #[error("the source `{name}` already exists")]
+    SourceExists {
+        /// Name of the source.
+        name: String,
+    },
     /// The requested id belongs to an object of another kind, for example to a group instead of an
     /// account.
     #[error("{id} is the ID of {}, but the request requires the ID of {}", indefinite(*actual), indefinite(*expected))]
@@ -409,7 +415,7 @@ impl Rejection {
     #[must_use]
     pub fn class(&self) -> RejectionClass {
         match self {
-            Self::ValueTaken { .. } => RejectionClass::Duplicate,
+            Self::ValueTaken { .. } | Self::SourceExists { .. } => RejectionClass::Duplicate,
             Self::SchemaViolation { .. } | Self::WrongKind { .. } => RejectionClass::Schema,
             Self::ReferenceInvalid { .. }
             | Self::GroupCycle { .. }
@@ -475,6 +481,7 @@ impl Rejection {
             | Self::Provider(_)
             | Self::Delegation(_)
             | Self::NotReserved { .. }
+            | Self::SourceExists { .. }
             | Self::WrongKind { .. }
             | Self::GroupCycle { .. }
             | Self::NoChange { .. }

@@ -71,6 +71,19 @@ fn ignored_attributes_need_a_higher_level() {
 }
 
 #[test]
+fn a_creation_never_replaces_a_source() {
+    let mut site = Site::new();
+    let creation = step(SourceStep::Create(settings()));
+    assert_eq!(creation.required_level(), Some(FeatureLevel::SAFE_DEFAULTS));
+    site.operate(creation.clone());
+    let name = "ad".to_owned();
+    assert_eq!(
+        site.run_as(admin(), creation),
+        Err(Rejection::SourceExists { name })
+    );
+}
+
+#[test]
 fn only_admins_change_sources_and_link_users() {
     let mut site = Site::new();
     for operation in [

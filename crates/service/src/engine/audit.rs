@@ -575,7 +575,7 @@ fn operation_line(operation: &Operation, now: Time, schema: &Schema) -> AuditLin
         Operation::ConfigureSso(sso) => ("configure_sso", named(&sso.issuer)),
         Operation::Source(step) => {
             let action = match **step {
-                SourceStep::Set(_) => "set_source",
+                SourceStep::Create(_) | SourceStep::Set(_) => "set_source",
                 SourceStep::Remove(_) => "remove_source",
                 SourceStep::Request { .. } => "request_sync",
                 SourceStep::Record { .. } => "record_sync",

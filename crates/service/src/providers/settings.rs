@@ -76,6 +76,13 @@ impl Status {
     pub const LINKS_MAX: usize = 10_000;
 }
 
+/// Conditions for saving a provider.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct SaveOptions {
+    /// Whether the request fails if the name is taken, instead of replacing the provider.
+    pub creates: bool,
+}
+
 impl Providers<'_> {
     /// Lists all providers, or the one with this name.
     pub async fn list(
@@ -117,6 +124,7 @@ impl Providers<'_> {
         mut settings: Settings,
         permissions: Option<&[Permission]>,
         secret: &str,
+        options: SaveOptions,
     ) -> Result<AtRevision<Status>, Error> {
         let service = self.service;
         let admin = service
@@ -129,7 +137,11 @@ impl Providers<'_> {
         let mut edits = settings_edits(&settings)?;
         settings.check()?;
         service.read_barrier(caller).await?;
-        let stored = Provider::find(&service.node.read()?, &settings.name)?;
+        let stored = if options.creates {
+            None
+        } else {
+            Provider::find(&service.node.read()?, &settings.name)?
+        };
         if let Some(permissions) = permissions {
             edits.extend(permission_edits(stored.as_ref(), permissions)?);
         } else if let Some(stored) = &stored {
@@ -145,6 +157,11 @@ impl Providers<'_> {
         if settings.quirks != stored_quirks {
             let names = settings.quirks.iter().map(|quirk| quirk.as_str());
             edits.push(edit(PROVIDER_QUIRK, names)?);
+        }
+        if options.creates {
+            // A name that is taken is reported first, and without contacting the provider.
+            let creation = CreateRequest::new(ObjectKind::Service, edits.clone());
+            service.objects().create(&trial(caller), creation).await?;
         }
         // The stored secret counts only if the issuer stays the same, because it must not be sent
         // to another one.
@@ -215,13 +232,9 @@ impl Providers<'_> {
         secret: TokenId,
     ) -> Result<(), Error> {
         // A change that would be rejected must not cost the provider its secret.
-        let trial = Caller {
-            dry_run: true,
-            ..caller.clone()
-        };
         self.service
             .objects()
-            .modify(&trial, change.clone())
+            .modify(&trial(caller), change.clone())
             .await?;
         let secret = TokenSelector::Id(secret);
         self.service.tokens().revoke(caller, secret, None).await?;
@@ -280,6 +293,14 @@ impl Providers<'_> {
             links: links.len(),
             settings: provider.settings,
         })
+    }
+}
+
+/// The same client, in a dry run.
+fn trial(caller: &Caller) -> Caller {
+    Caller {
+        dry_run: true,
+        ..caller.clone()
     }
 }
 

@@ -36,6 +36,7 @@ stored_oneof! {
         NotFound { object } => NotFound(object),
         NotDeleted { object } => NotDeleted(object),
         NotReserved { name } => NotReserved(name),
+        SourceExists { name } => SourceExists(name),
         LimitExceeded { limit } => LimitExceeded(limit),
         PasswordNeeded { account } => PasswordNeeded(account),
         PasswordChanged { account } => PasswordChanged(account),

@@ -10,7 +10,7 @@ use http::StatusCode;
 use quorid_directory::ObjectSelector;
 use quorid_service::{
     ReadConsistency, ServiceError,
-    providers::{Error, Preset, State, Status, untestable_reason},
+    providers::{Error, Preset, SaveOptions, State, Status, untestable_reason},
 };
 use strum::{Display, EnumString};
 
@@ -151,18 +151,25 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
         let text = "An identity provider with this name already exists. Choose another name.";
         return Ok(page.error(StatusCode::CONFLICT, text).into());
     }
-    Ok(save(visit, draft)
+    let options = SaveOptions { creates: true };
+    Ok(save(visit, draft, options)
         .await
         .unwrap_or_else(|error| error_reply(page, &error)))
 }
 
-async fn save(visit: &Visit, draft: Draft) -> Result<Reply, Error> {
+async fn save(visit: &Visit, draft: Draft, options: SaveOptions) -> Result<Reply, Error> {
     let caller = confirmation::caller(visit)?;
     let secret = visit.form.get("secret").trim();
     let saved = visit
         .service()
         .providers()
-        .save(&caller, draft.settings, Some(&draft.permissions), secret)
+        .save(
+            &caller,
+            draft.settings,
+            Some(&draft.permissions),
+            secret,
+            options,
+        )
         .await?;
     Ok(Reply::To(
         Url::Provider(&saved.value.settings.name).done("saved"),
@@ -181,7 +188,7 @@ pub(super) async fn show(visit: &Visit, name: &str) -> Result<Reply, Error> {
     let form = draft.form(visit, action == Ok(Action::Save));
     let page = page(visit, &status, form);
     let result = match action {
-        Ok(Action::Save) => save(visit, draft).await,
+        Ok(Action::Save) => save(visit, draft, SaveOptions::default()).await,
         Ok(Action::Test) => {
             let result = providers.test(caller, name).await;
             result.map(|()| Reply::To(Url::Provider(name).done("tested")))

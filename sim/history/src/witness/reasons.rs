@@ -33,6 +33,7 @@ pub(super) fn reason(rejection: &Rejection) -> Reason {
         },
         Rejection::NotDeleted { .. } => Reason::DeletedNotFound,
         Rejection::NotReserved { .. } => Reason::NotReserved,
+        Rejection::SourceExists { .. } => Reason::SourceExists,
         Rejection::WrongKind { .. } => Reason::WrongKind,
         Rejection::GroupCycle { .. } => Reason::GroupCycle,
         Rejection::LimitExceeded { .. } => Reason::LimitExceeded,

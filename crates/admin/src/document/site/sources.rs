@@ -77,6 +77,7 @@ impl Sources {
                 bind_password: String::new(),
                 skip_test: true,
                 test_only: true,
+                create: false,
             };
             let validated = client.set_source(request).await;
             validated.map_err(|error| Error::from(error).context(&step.place))?;

@@ -157,6 +157,7 @@ async fn save(
 ) -> CommandResult {
     let mut request = spec.request(stored, &LocalFiles)?;
     request.skip_test |= skip_test;
+    request.create = stored.is_none();
     let saved = context.client.set_source(request).await;
     let saved = saved.map_err(with_hint)?;
     let source = source_spec::find(&saved.sources, &spec.name);

@@ -89,6 +89,7 @@ async fn answer(
         bind_password: visit.form.get(site::SECRET).to_owned(),
         skip_test: skip_test && !test_only,
         test_only,
+        create: is_new,
     };
     let result = async {
         let caller = confirmation::caller(visit)?;
