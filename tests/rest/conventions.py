@@ -280,6 +280,7 @@ def etags(site: Site) -> None:
     """A write with a stale etag fails with 412, and a condition is never ignored"""
     api = site.api
     app = {"name": "tagged-app", "redirect_uris": ["https://tagged.test/callback"], "groups": ["staff"]}
+    amr = {"trusted_amr": ["mfa"]}
     described = {"attributes": {"description": "Changed"}}
     rows: list[tuple[str, Json, Json]] = [
         ("/users", {"username": "tagged", "full_name": "Tagged"}, {"full_name": "Changed"}),
@@ -287,6 +288,7 @@ def etags(site: Site) -> None:
         ("/groups", {"name": "tagged-group"}, described),
         ("/apps", app, {"display_name": "Changed"}),
         ("/apps", app | {"name": "regrouped-app"}, {"groups": ["engineers"]}),
+        ("/providers", {"name": "tagged-idp", "issuer": f"https://{site.closed}/t", "keys": JWKS}, amr),
     ]
     for collection, new, change in rows:
         created = api.send("POST", collection, new, {"If-None-Match": "*"})
@@ -309,11 +311,50 @@ def etags(site: Site) -> None:
         check(f"{collection}: etag after the failures", api.send("GET", path).headers["ETag"], current)
         check(f"{collection}: weak etag", api.send("DELETE", path, None, {"If-Match": f"W/{current}"}).status, 204)
 
+    for path, field, value in [
+        ("/provisioning-targets/wiki/scim", "adopt", True),
+        ("/email", "invitations_per_minute", 7),
+        ("/backups", "keep", 7),
+        ("/sso/appearance", "name", "Tagged"),
+    ]:
+        before = api.send("GET", path)
+        condition = {"If-Match": before.headers["ETag"]}
+        check(f"{path}: current etag", api.send("PATCH", path, {field: value} | untested(path), condition).status, 200)
+        reset = {field: before.json()[field]} | untested(path)
+        check_problem(f"{path}: stale etag", api.send("PATCH", path, reset, condition), 412)
+        api.call("PATCH", path, reset)
+
     old = api.send("GET", "/groups/engineers").headers["ETag"]
     api.call("POST", "/groups/engineers/members", {"members": ["dee"]})
     check_problem("stale members", api.send("DELETE", "/groups/engineers/members/dee", None, {"If-Match": old}), 412)
-    for path, header in [("/settings", "If-Match"), ("/providers/k8s", "If-Match"), ("/users/ana", "If-None-Match")]:
+    for path, header in [("/settings", "If-Match"), ("/sources/hr", "If-Match"), ("/users/ana", "If-None-Match")]:
         check_problem(f"{path}: {header}", api.send("PATCH", path, {}, {header: '"1"'}), 400, header)
+
+
+def retries(site: Site) -> None:
+    """With a key, a provider, source or target is created and deleted once"""
+    api = site.api
+    url = f"https://{site.closed}/retried"
+    rows: list[tuple[str, str, Json, Json]] = [
+        ("/providers", "retried", {"name": "retried", "issuer": url, "keys": JWKS}, {"display_name": "Other"}),
+        ("/sources", "retried", {"name": "retried"}, {"paused": True}),
+        (
+            "/provisioning-targets",
+            "crm/webhook",
+            {"app": "crm", "protocol": "webhook", "url": url, "paused": True},
+            {"header": "X-Key: 1"},
+        ),
+    ]
+    for collection, name, new, difference in rows:
+        path = f"{collection}/{name}"
+        creation = {"Idempotency-Key": f"create {path}"}
+        deletion = {"Idempotency-Key": f"delete {path}"}
+        check(f"{path}: creations", [api.send("POST", collection, new, creation).status for _ in range(2)], [201, 201])
+        check_problem(f"{path}: another body", api.send("POST", collection, new | difference, creation), 422)
+        check_problem(f"{path}: another method", api.send("DELETE", path, None, creation), 422)
+        check_problem(f"{path}: a duplicate", api.send("POST", collection, new, deletion), 409)
+        check(f"{path}: deletions", [api.send("DELETE", path, None, deletion).status for _ in range(2)], [204, 204])
+        check_problem(f"{path}: without the key", api.send("DELETE", path), 404)
 
 
 def stored_secrets(site: Site) -> None:
@@ -587,6 +628,7 @@ TESTS: list[Callable[[Site], None]] = [
     ports,
     patches,
     etags,
+    retries,
     stored_secrets,
     errors,
     bad_bodies,

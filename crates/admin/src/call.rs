@@ -7,7 +7,7 @@ use quorid_api::Client;
 use quorid_directory::{Revision, Schema};
 use quorid_frontend::{Frontend, caller_of};
 use quorid_service::{
-    AtRevision, Caller, DirectoryService, Interface, ReadConsistency, ServiceError,
+    AtRevision, Caller, DirectoryService, Interface, KeyedRequest, ReadConsistency, ServiceError,
 };
 use tonic::{
     Request, Response, Status,
@@ -32,6 +32,8 @@ pub struct Call<'a> {
     pub(crate) frontend: &'a Arc<Frontend>,
     pub(crate) service: &'a DirectoryService,
     pub(crate) caller: &'a Caller,
+    /// The request's idempotency key, after [`first_attempt`](Self::first_attempt).
+    pub(crate) keyed: Option<KeyedRequest>,
 }
 
 impl<'a> Call<'a> {
@@ -42,6 +44,7 @@ impl<'a> Call<'a> {
             frontend,
             service: &frontend.service,
             caller,
+            keyed: None,
         }
     }
 

@@ -34,6 +34,7 @@ mod patch;
 pub mod providers;
 pub mod provisioning;
 mod reconcile;
+mod retries;
 pub mod site;
 pub mod sources;
 pub mod status;

@@ -56,6 +56,23 @@ impl TargetSpec {
     /// webhooks, and may be empty. Nothing is sent before the secret is set, which is the last
     /// step.
     pub async fn add(&self, secret: &str, header: &str, client: &Client) -> Result<Receiver> {
+        if let Some(preview) = self.prepare(secret, header, client).await? {
+            return Ok(preview);
+        }
+        let app = self.app_account();
+        let secret = Control::Secret(secret.to_owned());
+        Ok(client
+            .control_receiver(&app, self.protocol.as_str(), secret)
+            .await?)
+    }
+
+    /// Runs all steps of [`add`](Self::add) but the last. In a dry run, returns its result.
+    async fn prepare(
+        &self,
+        secret: &str,
+        header: &str,
+        client: &Client,
+    ) -> Result<Option<Receiver>> {
         let protocol = self.protocol;
         let address = self.checked_address("address")?;
         check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
@@ -69,7 +86,7 @@ impl TargetSpec {
         let is_new_app = self.prepare_app(client).await?;
         // In a dry run, a new app was not created, so it cannot be changed.
         if is_new_app && client.is_dry_run() {
-            return Ok(self.preview(address));
+            return Ok(Some(self.preview(address)));
         }
         let app = self.app_account();
         let names = Names::read(client, Read::Stale).await?;
@@ -78,7 +95,7 @@ impl TargetSpec {
             .update_account(account_update(app.clone(), edits))
             .await?;
         if client.is_dry_run() {
-            return Ok(self.preview(address));
+            return Ok(Some(self.preview(address)));
         }
         let send = |control| client.control_receiver(&app, protocol.as_str(), control);
         if self.paused {
@@ -87,7 +104,7 @@ impl TargetSpec {
         if !header.is_empty() {
             send(Control::Header(header.to_string())).await?;
         }
-        Ok(send(Control::Secret(secret.to_owned())).await?)
+        Ok(None)
     }
 
     /// The edits that store the URL and the options in the app.
@@ -172,6 +189,12 @@ impl TargetSpec {
 
 /// Removes these targets from their app in one change, and returns the app's name.
 pub async fn remove(app: AccountName, targets: &[Receiver], client: &Client) -> Result<String> {
+    let edits = removal_edits(targets, client).await?;
+    let updated = client.update_account(account_update(app, edits)).await?;
+    Ok(updated.login_name)
+}
+
+async fn removal_edits(targets: &[Receiver], client: &Client) -> Result<Vec<AttributeEdit>> {
     let names = Names::read(client, Read::Stale).await?;
     let mut edits = Vec::new();
     for target in targets {
@@ -181,8 +204,7 @@ pub async fn remove(app: AccountName, targets: &[Receiver], client: &Client) -> 
             edits.push(AttributeEdit::clear(attribute));
         }
     }
-    let updated = client.update_account(account_update(app, edits)).await?;
-    Ok(updated.login_name)
+    Ok(edits)
 }
 
 /// Whether a target keeps its SCIM token or its header with this URL and this token URL, which is

@@ -452,6 +452,7 @@ impl From<SsoUpdateError> for CallError {
                 (Code::FailedPrecondition, Reason::InvalidSetting, setting)
             }
             SsoUpdateError::ChangedMeanwhile => (Code::Aborted, Reason::ChangeInProgress, "issuer"),
+            SsoUpdateError::VersionMismatch => (Code::Aborted, Reason::EtagMismatch, "etag"),
             SsoUpdateError::Failed(error) => return error.into(),
         };
         Self(info(code, reason).with("setting", setting).status(message))

@@ -43,9 +43,11 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("Provider.allow_guests", "skip"),
     ("Provider.allow_local_logins", "skip"),
     ("Provider.confirm_names", "skip"),
+    ("Provider.etag", "skip"),
     ("Provider.quirks", "skip"),
     ("Provider.secret_fingerprint", "skip"),
     ("Provider.settings", "flatten"),
+    ("Receiver.etag", "skip"),
     ("Receiver.options", "skip"),
     ("Receiver.secret_fingerprint", "skip"),
     (

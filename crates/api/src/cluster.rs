@@ -186,7 +186,10 @@ impl Client {
         to: &str,
     ) -> Result<SendTestMailResponse, Error> {
         let server = self.inner.caller.finder.server_at(&address.parse()?);
-        let request = SendTestMailRequest { to: to.to_owned() };
+        let request = SendTestMailRequest {
+            to: to.to_owned(),
+            request_id: String::new(),
+        };
         let plan = self.long_call_plan(CallTargetServers::One(server), false);
         self.call(&plan, request, &mut FailedCallTries::default())
             .await

@@ -76,7 +76,7 @@ pub use self::{
             InviteeRequest,
         },
     },
-    engine::audit::Audit,
+    engine::{audit::Audit, keys::KeyedRequest},
     error::ServiceError,
     groups::{
         GroupMember, Groups,

@@ -9,8 +9,8 @@ use std::{
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    ClearTextPassword, DirectoryObject, FeatureLevel, LdapSource, ObjectId, ObjectView as _,
-    Operation, PasswordSource, Revision, Schema, SourceStep, StateView as _, SyncSource,
+    ClearTextPassword, DirectoryObject, FeatureLevel, LdapSource, ObjectId, Operation,
+    PasswordSource, RequestId, Revision, Schema, SourceStep, StateView as _, SyncSource,
     lacks_stored_password,
 };
 use quorid_runtime::{
@@ -162,6 +162,7 @@ impl<'a> Sources<'a> {
         self,
         caller: &Caller,
         mut step: SourceStep,
+        request: Option<RequestId>,
     ) -> Result<Revision, ServiceError> {
         let what = "changing a source";
         // Servers of the previous release know no `Create`.
@@ -170,7 +171,9 @@ impl<'a> Sources<'a> {
             step = SourceStep::Set(settings.clone());
         }
         let operation = Operation::Source(Box::new(step));
-        let proposed = self.service.propose_as_admin(caller, what, None, operation);
+        let proposed = self
+            .service
+            .propose_as_admin(caller, what, request, operation);
         let (accepted, _) = proposed.await?;
         Ok(accepted.revision)
     }

@@ -33,6 +33,7 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
         app_icon: request.app_icon.map(app_icon).transpose()?,
         renews_keys: request.renew_keys,
         renewal_request: None,
+        expected_version: None,
         saml_keys_min: request.saml_keys_min as usize,
         removed_saml_key: request.remove_saml_key,
     })

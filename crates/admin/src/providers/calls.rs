@@ -1,7 +1,7 @@
 //! gRPC service `quorid.v1.Providers`: identity providers, and users' links to them.
 
 use quorid_api::{
-    proto,
+    AccountName, DeleteAccount, proto,
     proto::{
         CreateProviderRequest, DeleteProviderRequest, GetProviderRequest, ListProviderLinksRequest,
         ListProviderLinksResponse, ListProvidersRequest, ListProvidersResponse,
@@ -16,7 +16,7 @@ use quorid_service::{
 };
 use zeroize::Zeroizing;
 
-use super::{delete, provider_settings};
+use super::provider_settings;
 use crate::{
     ErrorKind,
     call::{Call, CallResult},
@@ -61,17 +61,24 @@ impl Call<'_> {
         self,
         request: CreateProviderRequest,
     ) -> CallResult<proto::Provider> {
+        let call = self.first_attempt(&request.request_id, &request).await?;
         let secret = Zeroizing::new(request.client_secret);
         let mut provider = request.provider.unwrap_or_default();
         let settings = provider.settings.get_or_insert_default();
         settings.name.make_ascii_lowercase();
         let name = &settings.name;
+        let Some(call) = call else {
+            return self.provider(name).await;
+        };
         if settings.preset.is_empty() {
             let preset = Preset::for_issuer(&settings.issuer).or(Preset::for_name(name));
             settings.preset = preset.unwrap_or_default().as_str().to_owned();
         }
-        let options = SaveOptions { creates: true };
-        self.store_provider(provider, &secret, options).await
+        let options = SaveOptions {
+            creates: true,
+            ..SaveOptions::default()
+        };
+        call.store_provider(provider, &secret, options).await
     }
 
     pub(crate) async fn update_provider(
@@ -82,10 +89,15 @@ impl Call<'_> {
             .provider
             .as_ref()
             .and_then(|provider| provider.settings.as_ref());
-        let stored = self
-            .provider(given.map_or("", |given| &given.name))
-            .await?
-            .value;
+        let key = given.map_or("", |given| &given.name);
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.provider(key).await;
+        };
+        let options = SaveOptions {
+            expected_version: convert::expected_version(&request.etag)?,
+            ..SaveOptions::default()
+        };
+        let stored = self.provider(key).await?.value;
         let name = stored.settings.clone().unwrap_or_default().name;
         let stored = UpdateProviderRequest {
             provider: Some(stored),
@@ -96,17 +108,22 @@ impl Call<'_> {
         let mut provider = merged.provider.unwrap_or_default();
         // The request may have the ID in place of the name.
         provider.settings.get_or_insert_default().name = name;
-        self.store_provider(
-            provider,
-            &Zeroizing::new(request.client_secret),
-            SaveOptions::default(),
-        )
-        .await
+        call.store_provider(provider, &Zeroizing::new(request.client_secret), options)
+            .await
     }
 
     pub(crate) async fn delete_provider(self, request: DeleteProviderRequest) -> CallResult<()> {
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.at_current_revision(());
+        };
         let provider = self.provider(&request.name).await?.value;
-        delete(&provider, &self.client()).await?;
+        let deletion = DeleteAccount {
+            etag: Some(request.etag).filter(|etag| !etag.is_empty()),
+            request_id: call.last_command().map(|id| id.uuid()),
+            ..DeleteAccount::of(AccountName::meant_by(&provider.id))
+        };
+        self.client().delete_account(deletion).await?;
+        call.use_up_key().await;
         self.at_current_revision(())
     }
 
@@ -148,6 +165,10 @@ impl Call<'_> {
         .into_iter()
         .filter_map(|(permission, is_set)| is_set.then_some(permission))
         .collect();
+        let options = SaveOptions {
+            request: self.last_command(),
+            ..options
+        };
         let saved = self.service.providers().save(
             self.caller,
             settings,
@@ -155,7 +176,10 @@ impl Call<'_> {
             secret,
             options,
         );
-        Ok(saved.await?.map(provider))
+        let mut saved = saved.await?.map(provider);
+        self.use_up_key().await;
+        self.clear_provisional(&mut saved.value.etag, None);
+        Ok(saved)
     }
 
     pub(crate) async fn test_provider(
@@ -252,6 +276,7 @@ fn provider(status: Status) -> proto::Provider {
         confirm_names: status.permissions.contains(&Permission::Names),
         quirks: quirks.map(|quirk| quirk.as_str().to_owned()).collect(),
         id: status.id.to_string(),
+        etag: status.version.etag(),
         settings: Some(provider_settings(status.settings)),
         state: status.state.as_str().to_owned(),
         explanation: status.state.explanation().to_owned(),

@@ -172,6 +172,7 @@ fn target(status: Status) -> proto::Receiver {
     proto::Receiver {
         options: is_scim.then(|| options(&status.account)),
         explanation: status.explanation(),
+        etag: status.account.version.etag(),
         app: status.app,
         protocol: status.id.protocol.to_string(),
         address: status.address,

@@ -1,7 +1,7 @@
 //! gRPC service `quorid.v1.Deliveries`: a provisioning target as a resource.
 
 use quorid_api::{
-    AccountName, Read, Reason, Receiver,
+    AccountName, Read, Reason, Receiver, UpdateAccount,
     proto::{self, TargetWithSecret, UpdateTargetRequest, control_receiver_request::Control},
 };
 use quorid_directory::provisioning::Protocol;
@@ -13,7 +13,8 @@ use quorid_service::{
 use zeroize::Zeroizing;
 
 use super::{
-    ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, keeps_credential, remove,
+    ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, keeps_credential,
+    removal_edits,
 };
 use crate::{
     Error, ErrorKind,
@@ -36,8 +37,16 @@ impl Call<'_> {
         permissions
             .authorize_admin(self.caller, "managing provisioning")
             .await?;
+        let call = self.first_attempt(&request.request_id, &request).await?;
         let target = request.target.unwrap_or_default();
         let app = AccountName::meant_by(&target.app).to_string();
+        let Some(call) = call else {
+            let stored = self.target(&app, &target.protocol).await?;
+            return Ok(stored.map(|target| TargetWithSecret {
+                target: Some(target),
+                secret: String::new(),
+            }));
+        };
         // `add` completes a target without a secret, and reports the other errors itself.
         if let Ok(existing) = self.target(&app, &target.protocol).await
             && existing.value.state != State::NoSecret.as_str()
@@ -54,15 +63,25 @@ impl Call<'_> {
             .map_err(|why| CallError::invalid_setting("secret", why))?;
         normalize_header(&request.header)
             .map_err(|why| CallError::invalid_setting("header", why))?;
-        let mut added = Box::pin(spec.add(&secret.text, &request.header, &self.client())).await?;
-        if self.caller.dry_run {
+        let preview = Box::pin(spec.prepare(&secret.text, &request.header, &self.client())).await?;
+        if let Some(mut added) = preview {
             added.options = target.options;
             return self.at_current_revision(TargetWithSecret {
                 target: Some(added),
                 secret: String::new(),
             });
         }
-        let stored = self.target(&app, &added.protocol).await?;
+        let control = Control::Secret(secret.text.to_string());
+        let id = call.last_command().map(|id| id.to_string());
+        self.control(
+            app.clone(),
+            target.protocol.clone(),
+            control,
+            id.unwrap_or_default(),
+        )
+        .await?;
+        call.use_up_key().await;
+        let stored = self.target(&app, &target.protocol).await?;
         Ok(stored.map(|target| secret.into_response(target)))
     }
 
@@ -73,6 +92,9 @@ impl Call<'_> {
             .await?;
         let given = request.target.clone().unwrap_or_default();
         let app = AccountName::meant_by(&given.app);
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.target(&app.to_string(), &given.protocol).await;
+        };
         let old = self.target(&app.to_string(), &given.protocol).await?.value;
         let stored = UpdateTargetRequest {
             target: Some(old.clone()),
@@ -95,7 +117,10 @@ impl Call<'_> {
         }
         check_destination(&old, &spec, !secret.is_empty(), sets_header)?;
 
-        let update = account_update(app.clone(), edits);
+        let update = UpdateAccount {
+            etag: Some(request.etag).filter(|etag| !etag.is_empty()),
+            ..account_update(app.clone(), edits)
+        };
         let control = |control| {
             let protocol = given.protocol.clone();
             self.control(app.to_string(), protocol, control, String::new())
@@ -112,6 +137,7 @@ impl Call<'_> {
         if !secret.is_empty() {
             control(Control::Secret(secret.to_string())).await?;
         }
+        call.use_up_key().await;
         if self.caller.dry_run {
             return self.at_current_revision(target);
         }
@@ -119,9 +145,20 @@ impl Call<'_> {
     }
 
     pub(crate) async fn delete_target(self, request: proto::DeleteTargetRequest) -> CallResult<()> {
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.at_current_revision(());
+        };
         let target = self.target(&request.app, &request.protocol).await?.value;
         let app = AccountName::meant_by(&target.app);
-        remove(app, &[target], &self.client()).await?;
+        let client = self.client();
+        let edits = removal_edits(&[target], &client).await?;
+        let update = UpdateAccount {
+            etag: Some(request.etag).filter(|etag| !etag.is_empty()),
+            request_id: call.last_command().map(|id| id.uuid()),
+            ..account_update(app, edits)
+        };
+        client.update_account(update).await?;
+        call.use_up_key().await;
         self.at_current_revision(())
     }
 

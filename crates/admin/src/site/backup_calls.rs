@@ -8,12 +8,13 @@ use quorid_api::proto::{
 use super::backups;
 use crate::{
     call::{Call, CallResult},
-    patch,
+    convert, patch,
 };
 
 impl Call<'_> {
     pub(crate) async fn get_backups(self, _: GetBackupsRequest) -> CallResult<BackupStatus> {
-        Ok(self.site().await?.map(status))
+        let etag = self.site_etag().await?;
+        Ok(self.site().await?.map(|site| status(site, etag)))
     }
 
     pub(crate) async fn update_backups(
@@ -23,7 +24,7 @@ impl Call<'_> {
         let site = self.site().await?.value;
         let recipients = backups::recipients(&site);
         let stored = UpdateBackupsRequest {
-            backups: Some(status(site)),
+            backups: Some(status(site, String::new())),
             ..UpdateBackupsRequest::default()
         };
         let mask = request.update_mask.as_ref();
@@ -42,24 +43,34 @@ impl Call<'_> {
             skip_test: request.skip_test,
             ..ChangeSiteRequest::default()
         };
-        let mut changed = self.change_site(change).await?.map(status);
+        let version = convert::expected_version(&request.etag)?;
+        self.store_site_at(&change, version).await?;
+        let mut changed = self.get_backups(GetBackupsRequest {}).await?;
         if self.caller.dry_run {
             changed.value.settings = Some(settings);
         }
         Ok(changed)
     }
 
-    pub(crate) async fn start_backup(self, _: StartBackupRequest) -> CallResult<BackupStatus> {
-        let change = ChangeSiteRequest {
-            back_up_now: true,
-            ..ChangeSiteRequest::default()
-        };
-        Ok(self.change_site(change).await?.map(status))
+    pub(crate) async fn start_backup(
+        self,
+        request: StartBackupRequest,
+    ) -> CallResult<BackupStatus> {
+        if let Some(call) = self.first_attempt(&request.request_id, &request).await? {
+            let change = ChangeSiteRequest {
+                back_up_now: true,
+                ..ChangeSiteRequest::default()
+            };
+            self.store_site(&change).await?;
+            call.use_up_key().await;
+        }
+        self.get_backups(GetBackupsRequest {}).await
     }
 }
 
-fn status(site: SiteSettings) -> BackupStatus {
+fn status(site: SiteSettings, etag: String) -> BackupStatus {
     BackupStatus {
+        etag,
         settings: site.backups,
         warning: site.backup_gap,
         due_revision: site.backup_due_revision,

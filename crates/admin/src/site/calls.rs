@@ -70,12 +70,18 @@ impl Call<'_> {
         Ok(self.change_acme(change).await?.map(drop))
     }
 
-    pub(crate) async fn renew_acme(self, _: RenewAcmeRequest) -> CallResult<AcmeStatus> {
+    pub(crate) async fn renew_acme(self, request: RenewAcmeRequest) -> CallResult<AcmeStatus> {
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            let status = self.frontend.certificates(self.caller).await?;
+            return Ok(status.map(|status| status.acme.unwrap_or_default()));
+        };
         let change = ChangeCertificatesRequest {
             renew_now: true,
             ..ChangeCertificatesRequest::default()
         };
-        self.change_acme(change).await
+        let changed = self.change_acme(change).await?;
+        call.use_up_key().await;
+        Ok(changed)
     }
 
     async fn change_acme(self, change: ChangeCertificatesRequest) -> CallResult<AcmeStatus> {

@@ -58,7 +58,7 @@ impl Call<'_> {
         self.at_current_revision(impact(stranded))
     }
 
-    pub(crate) async fn reinvite(self, _: ReinviteRequest) -> CallResult<ReinviteResponse> {
+    pub(crate) async fn reinvite(self, request: ReinviteRequest) -> CallResult<ReinviteResponse> {
         let permissions = self.service.permissions();
         let admin = permissions
             .authorize_admin(self.caller, "reinviting users")
@@ -70,10 +70,17 @@ impl Call<'_> {
             None
         };
         let mut stranded = self.stranded_users().await?;
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.at_current_revision(ReinviteResponse {
+                users: Vec::new(),
+                remaining: stranded.locked_out.len() as u64,
+            });
+        };
         let client = self.client();
         let mut results = stranded.resend_invitations(&client).await?;
         let reinvited = stranded.reinvite(REINVITED_MAX, caller.as_deref(), &client);
         results.extend(reinvited.await?);
+        call.use_up_key().await;
         let users = results.into_iter().map(|result| Reinvitation {
             login_name: result.login_name,
             error: result.sent.err().unwrap_or_default(),

@@ -9,13 +9,15 @@ use quorid_service::AtRevision;
 
 use crate::{
     call::{Call, CallResult},
-    patch,
+    convert, patch,
     status::RequestError,
 };
 
 impl Call<'_> {
     pub(crate) async fn get_email(self, _: GetEmailRequest) -> CallResult<EmailStatus> {
+        let etag = self.site_etag().await?;
         Ok(self.site().await?.map(|site| EmailStatus {
+            etag,
             settings: Some(site.mail.unwrap_or_default()),
             has_secret: !site.mail_secret_fingerprint.is_empty(),
             overridden_by: site.report.unwrap_or_default().servers_with_own_mail,
@@ -36,19 +38,21 @@ impl Call<'_> {
             skip_test: request.skip_test,
             ..ChangeSiteRequest::default()
         };
-        self.store_site(&change).await?;
+        let version = convert::expected_version(&request.etag)?;
+        self.store_site_at(&change, version).await?;
         if self.caller.dry_run {
             return self.at_current_revision(email);
         }
         self.get_email(GetEmailRequest {}).await
     }
 
-    pub(crate) async fn delete_email(self, _: DeleteEmailRequest) -> CallResult<()> {
+    pub(crate) async fn delete_email(self, request: DeleteEmailRequest) -> CallResult<()> {
         let change = ChangeSiteRequest {
             mail: Some(MailSettings::default()),
             ..ChangeSiteRequest::default()
         };
-        self.store_site(&change).await?;
+        let version = convert::expected_version(&request.etag)?;
+        self.store_site_at(&change, version).await?;
         self.at_current_revision(())
     }
 
@@ -59,7 +63,13 @@ impl Call<'_> {
         let to = AttributeSyntax::Mail.parse(&request.to);
         let to = to.map_err(|why| RequestError::Argument { field: "to", why })?;
         let to = to.to_string();
-        let sent = self.send_test_email(&to).await?;
+        let mut sent = Ok(());
+        if let Some(call) = self.first_attempt(&request.request_id, &request).await? {
+            sent = self.send_test_email(&to).await?;
+            if sent.is_ok() {
+                call.use_up_key().await;
+            }
+        }
         let email = self.frontend.email();
         Ok(AtRevision {
             value: SendTestMailResponse {

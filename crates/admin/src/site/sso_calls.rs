@@ -9,7 +9,7 @@ use quorid_api::{
     },
 };
 use quorid_directory::SiteText;
-use quorid_service::SsoUpdate;
+use quorid_service::{SsoConfigurationOverview, SsoUpdate};
 
 use super::saml_keys;
 use crate::{
@@ -21,7 +21,8 @@ use crate::{
 
 impl Call<'_> {
     pub(crate) async fn get_appearance(self, _: GetAppearanceRequest) -> CallResult<Appearance> {
-        Ok(self.get_sso(GetSsoRequest {}).await?.map(appearance))
+        let stored = self.service.sso().overview(self.caller).await?;
+        Ok(stored.map(|sso| self.appearance(sso)))
     }
 
     pub(crate) async fn update_appearance(
@@ -50,7 +51,24 @@ impl Call<'_> {
             texts: texts.into(),
             ..ChangeSsoRequest::default()
         };
-        Ok(self.change_sso(change).await?.map(appearance))
+        let update = SsoUpdate {
+            expected_version: convert::expected_version(&request.etag)?,
+            ..convert::sso_change(change)?
+        };
+        let sso = self.service.sso();
+        let changed = sso.configure(self.caller, update, &self.frontend.threads);
+        Ok(changed.await?.map(|sso| self.appearance(sso)))
+    }
+
+    fn appearance(self, sso: SsoConfigurationOverview) -> Appearance {
+        let etag = sso
+            .configuration
+            .as_ref()
+            .map(|stored| stored.version.etag());
+        appearance(
+            convert::sso_configuration(sso, self.frontend),
+            etag.unwrap_or_default(),
+        )
     }
 
     pub(crate) async fn renew_keys(
@@ -88,6 +106,9 @@ impl Call<'_> {
     }
 
     pub(crate) async fn delete_saml_key(self, request: DeleteSamlKeyRequest) -> CallResult<()> {
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.at_current_revision(());
+        };
         let keys = self.get_sso(GetSsoRequest {}).await?.value.saml_keys;
         if !keys.iter().any(|key| key.id == request.id) {
             let why = "no SAML key has this ID";
@@ -98,11 +119,13 @@ impl Call<'_> {
             remove_saml_key: request.id,
             ..ChangeSsoRequest::default()
         };
-        Ok(self.change_sso(change).await?.map(drop))
+        let changed = self.change_sso(change).await?;
+        call.use_up_key().await;
+        Ok(changed.map(drop))
     }
 }
 
-fn appearance(sso: SsoConfiguration) -> Appearance {
+fn appearance(sso: SsoConfiguration, etag: String) -> Appearance {
     let text = |text: SiteText| {
         let entry = sso.texts.iter().find(|entry| entry.name == text.as_str());
         entry.map(|entry| entry.value.clone()).unwrap_or_default()
@@ -117,5 +140,6 @@ fn appearance(sso: SsoConfiguration) -> Appearance {
         accent: sso.color,
         logo: sso.logo,
         dark_logo: sso.dark_logo,
+        etag,
     }
 }

@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorid_api::proto::{self, BackupSettings, ChangeSiteRequest, SiteSettings};
-use quorid_directory::{BackupSchedule, Bucket, BucketRole, SiteEmail};
+use quorid_directory::{BackupSchedule, Bucket, BucketRole, Revision, SiteEmail};
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_frontend::{backups, invalid};
 use quorid_languages::Language;
@@ -61,9 +61,26 @@ impl Call<'_> {
         }))
     }
 
+    /// Returns the etag of the site's settings and the appearance; empty without single sign-on.
+    /// Read it first, so that it is never newer than the settings.
+    pub(super) async fn site_etag(self) -> Result<String, ServiceError> {
+        let stored = self.service.sso().overview(self.caller).await?.value;
+        let etag = stored.configuration.map(|stored| stored.version.etag());
+        Ok(etag.unwrap_or_default())
+    }
+
     /// Validates and stores new settings. Unless `request.skip_test` is set, this server first
     /// tests the SMTP server and the bucket.
     pub async fn store_site(self, request: &ChangeSiteRequest) -> Result<(), SsoUpdateError> {
+        self.store_site_at(request, None).await
+    }
+
+    /// Like [`store_site`](Self::store_site), but only if the settings have this version.
+    pub(super) async fn store_site_at(
+        self,
+        request: &ChangeSiteRequest,
+        expected_version: Option<Revision>,
+    ) -> Result<(), SsoUpdateError> {
         let sso = self.service.sso();
         // This comes first, because the tests contact servers that the caller names.
         let permissions = self.service.permissions();
@@ -91,6 +108,7 @@ impl Call<'_> {
         }
         let update = SsoUpdate {
             site,
+            expected_version,
             ..SsoUpdate::default()
         };
         sso.configure(self.caller, update, &self.frontend.threads)

@@ -74,7 +74,10 @@ impl Call<'_> {
             is_file: true,
             run: run.shortened(),
         };
-        self.service.sources().change(self.caller, step).await?;
+        self.service
+            .sources()
+            .change(self.caller, step, None)
+            .await?;
         Ok(self.sources().await?)
     }
 
@@ -83,18 +86,25 @@ impl Call<'_> {
     }
 
     pub(crate) async fn create_source(self, request: CreateSourceRequest) -> CallResult<Source> {
+        let call = self.first_attempt(&request.request_id, &request).await?;
         let source = request.source.unwrap_or_default();
+        let Some(call) = call else {
+            return self.source(name_of(&source)).await;
+        };
         let options = SetSourceRequest {
             bind_password: request.bind_password,
             skip_test: request.skip_test,
             create: true,
             ..SetSourceRequest::default()
         };
-        self.store_source(source, options).await
+        call.store_source(source, options).await
     }
 
     pub(crate) async fn update_source(self, request: UpdateSourceRequest) -> CallResult<Source> {
         let name = request.source.as_ref().map_or("", name_of);
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.source(name).await;
+        };
         let stored = UpdateSourceRequest {
             source: Some(self.source(name).await?.value),
             ..UpdateSourceRequest::default()
@@ -111,13 +121,17 @@ impl Call<'_> {
             skip_test: request.skip_test || keeps_ldap,
             ..SetSourceRequest::default()
         };
-        self.store_source(source, options).await
+        call.store_source(source, options).await
     }
 
     pub(crate) async fn delete_source(self, request: DeleteSourceRequest) -> CallResult<()> {
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.at_current_revision(());
+        };
         self.source(&request.name).await?;
-        let removed = self.remove_source_named(&request.name);
-        Ok(removed.await?.map(drop))
+        let removed = call.remove_source_named(&request.name).await?;
+        call.use_up_key().await;
+        Ok(removed.map(drop))
     }
 
     pub(crate) async fn test_source(
@@ -140,6 +154,9 @@ impl Call<'_> {
     }
 
     pub(crate) async fn start_sync(self, request: StartSyncRequest) -> CallResult<Source> {
+        let Some(call) = self.first_attempt(&request.request_id, &request).await? else {
+            return self.source(&request.name).await;
+        };
         self.source(&request.name).await?;
         let sync = SyncSourceRequest {
             name: request.name,
@@ -147,7 +164,9 @@ impl Call<'_> {
             approve: request.approve,
             adopt: request.adopt,
         };
-        select(self.request_sync(&sync).await?, &sync.name)
+        let all = call.request_sync(&sync).await?;
+        call.use_up_key().await;
+        select(all, &sync.name)
     }
 
     pub(crate) async fn list_unstored_passwords(
@@ -184,6 +203,7 @@ impl Call<'_> {
             ..options
         };
         let all = self.set_source(request).await?;
+        self.use_up_key().await;
         if self.caller.dry_run {
             return self.at_current_revision(source);
         }

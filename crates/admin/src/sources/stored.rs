@@ -87,7 +87,10 @@ impl Call<'_> {
             } else {
                 SourceStep::Set(settings)
             };
-            self.service.sources().change(self.caller, step).await?;
+            self.service
+                .sources()
+                .change(self.caller, step, self.last_command())
+                .await?;
         }
         let list = self.sources().await?;
         Ok(list.map(|list| SourceList {
@@ -101,7 +104,7 @@ impl Call<'_> {
         let (name, _) = self.find_source(name).await?;
         self.service
             .sources()
-            .change(self.caller, SourceStep::Remove(name))
+            .change(self.caller, SourceStep::Remove(name), self.last_command())
             .await?;
         Ok(self.sources().await?)
     }
@@ -126,7 +129,11 @@ impl Call<'_> {
             adopts: request.adopt,
         };
         let step = SourceStep::Request { name, request };
-        let revision = self.service.sources().change(self.caller, step).await?;
+        let revision = self
+            .service
+            .sources()
+            .change(self.caller, step, self.last_command())
+            .await?;
         let list = self.sources().await?;
         Ok(list.map(|list| SourceList {
             request: revision.0,

@@ -261,6 +261,9 @@ pub enum Operation {
     /// Stores how far the leader has searched for accounts that need `EndStaleLogins`. Only servers
     /// propose this operation; clients cannot.
     NoteSweep(SweepCursor),
+    /// Changes nothing. Its outcome records that an admin's request with this fingerprint has
+    /// succeeded, for a request that takes several commands or none.
+    RecordRequest(RequestFingerprint),
     /// Consumes a client assertion whose signature a server has verified. Only servers propose this
     /// operation; clients cannot.
     UseAssertion(Assertion),

@@ -412,6 +412,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::ReleaseGrant { .. }
         | Operation::EndStaleLogins { .. }
         | Operation::NoteSweep(_)
+        | Operation::RecordRequest(_)
         | Operation::UseAssertion(_)
         | Operation::ConfigureSso(_)
         | Operation::ConfigureCertificates(_)

@@ -353,6 +353,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::NoteSweep(cursor) => {
                 Ok(self.without_record(vec![StateChangeEvent::SweepCursorStored(*cursor)]))
             }
+            Operation::RecordRequest(_) => {
+                self.check_permissions(Action::Operate)?;
+                Ok(self.no_change())
+            }
             Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
             Operation::IssueAdminToken(token) => self.issue_admin_token(token),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),

@@ -188,7 +188,7 @@ impl Operation {
             Self::Source(step) => {
                 matches!(**step, crate::SourceStep::Create(_)) || step.ignores_attributes()
             }
-            Self::IssueAdminToken(_) => true,
+            Self::IssueAdminToken(_) | Self::RecordRequest(_) => true,
             Self::AddTimedMembers(timed) => timed.expires.is_some(),
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }

@@ -135,7 +135,7 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         is_file: false,
         run,
     };
-    match frontend.service.sources().change(&caller, step).await {
+    match frontend.service.sources().change(&caller, step, None).await {
         Ok(_) => Outcome::Stored,
         Err(_) => Outcome::NotStored,
     }

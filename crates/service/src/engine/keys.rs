@@ -1,18 +1,32 @@
 //! Retries of requests with an idempotency key that the state machine alone cannot recognize.
 
+use data_encoding::HEXLOWER;
 use quorid_directory::{
-    ChangeAuthor, ClearTextPassword, CommandOutcome, Effect, ObjectId, ObjectView as _, Principal,
-    Rejection, RequestFingerprint, RequestId, Revision, StateView as _, StoredHash,
+    ChangeAuthor, ClearTextPassword, CommandOutcome, Effect, ObjectId, ObjectView as _, Operation,
+    Principal, Rejection, RequestFingerprint, RequestId, Revision, StateView as _, StoredHash,
 };
+use sha2::{Digest as _, Sha256};
 
-use crate::{AtRevision, Caller, DirectoryService, ServiceError, VisibleObject};
+use crate::{AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability, VisibleObject};
+
+const CONFIGURING: &str = "changing the configuration";
 
 /// A request with an idempotency key that takes several commands.
 #[derive(Clone, Copy)]
-pub(crate) struct KeyedRequest {
+pub struct KeyedRequest {
     pub(crate) key: RequestId,
-    /// Fingerprint of the request as a single command.
+    /// Fingerprint of the whole request.
     pub(crate) fingerprint: RequestFingerprint,
+}
+
+impl KeyedRequest {
+    /// The id for the command that completes the request. It lets a retry find that command even
+    /// if the server has stopped before [`DirectoryService::record_request`].
+    #[must_use]
+    pub fn last_command(self) -> RequestId {
+        let fingerprint = HEXLOWER.encode(self.fingerprint.as_bytes());
+        RequestId::from_key(&format!("{} {fingerprint}", self.key)).expect("the text is short")
+    }
 }
 
 /// The password that an accepted request has asked for.
@@ -35,6 +49,62 @@ pub(crate) enum PasswordComparison {
 }
 
 impl DirectoryService {
+    /// Begins an admin's request that takes several commands or none. `content` is its method and
+    /// message. Returns `None` if an earlier attempt has succeeded, and fails if the key was used
+    /// for another request.
+    pub async fn begin_request(
+        &self,
+        caller: &Caller,
+        key: RequestId,
+        content: &[u8],
+    ) -> Result<Option<KeyedRequest>, ServiceError> {
+        let permissions = self.permissions();
+        permissions.authorize_admin(caller, CONFIGURING).await?;
+        // The fingerprint needs the current cluster secret.
+        self.read_barrier(caller).await?;
+        let request = KeyedRequest {
+            key,
+            fingerprint: self.request_fingerprint(content)?,
+        };
+        // The rules check the feature level and the key.
+        let trial = Caller {
+            dry_run: true,
+            ..caller.clone()
+        };
+        self.record_request(&trial, request).await?;
+        for id in [key, request.last_command()] {
+            if self.stored_outcome(caller, id).await?.is_some() {
+                return Ok(None);
+            }
+        }
+        Ok(Some(request))
+    }
+
+    /// Uses up the key of a request that has succeeded.
+    pub async fn record_request(
+        &self,
+        caller: &Caller,
+        request: KeyedRequest,
+    ) -> Result<(), ServiceError> {
+        let operation = Operation::RecordRequest(request.fingerprint);
+        self.propose_as_admin(caller, CONFIGURING, Some(request.key), operation)
+            .await?;
+        Ok(())
+    }
+
+    /// Hashes a request with the cluster secret, so that no backup lets its reader test guesses of
+    /// the request's passwords. Without single sign-on, a request that has one fails.
+    fn request_fingerprint(&self, content: &[u8]) -> Result<RequestFingerprint, ServiceError> {
+        let mut digest: [u8; 32] = Sha256::digest(content).into();
+        match self.sso().availability()? {
+            SsoAvailability::Ready(issuer) => digest = *issuer.secret.derive("request", &digest),
+            SsoAvailability::SecretMissing => return Err(ServiceError::SecretMissing),
+            SsoAvailability::Off => {}
+        }
+        let prefix = digest.first_chunk::<16>().expect("the digest has 32 bytes");
+        Ok(RequestFingerprint::from_bytes(*prefix))
+    }
+
     /// Whether the cluster has stored an outcome for this client's idempotency key. The request is
     /// then a retry, or reuses the key. `false` for a request without a key.
     pub async fn is_key_used(

@@ -2,10 +2,10 @@
 
 use quorid_directory::{
     APP_NAME, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, FeatureLevel,
-    LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, PROVIDER_ADMITS,
+    LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Operation, PROVIDER_ADMITS,
     PROVIDER_CLIENT_ID, PROVIDER_CREATES, PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK,
     PROVIDER_LINKS_BY, PROVIDER_PRESET, PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR,
-    Schema, TokenId, TokenSelector,
+    RequestId, Revision, Schema, TokenId, TokenSelector,
     providers::{Link, Permission, Step},
 };
 use strum::IntoStaticStr;
@@ -57,6 +57,8 @@ impl State {
 pub struct Status {
     /// Id of its service account.
     pub id: ObjectId,
+    /// Version of its service account.
+    pub version: Revision,
     /// Its settings.
     pub settings: Settings,
     /// The restrictions that an admin has lifted.
@@ -81,6 +83,24 @@ impl Status {
 pub struct SaveOptions {
     /// Whether the request fails if the name is taken, instead of replacing the provider.
     pub creates: bool,
+    /// If set, a change is rejected unless the provider has this version.
+    pub expected_version: Option<Revision>,
+    /// Request id of the last command.
+    pub request: Option<RequestId>,
+}
+
+impl SaveOptions {
+    /// The request id of the command that stores the settings. If a secret follows, a creation gets
+    /// an id of its own, so that a retry completes it.
+    fn settings_request(self, secret_follows: bool) -> Option<RequestId> {
+        let last = self.request?;
+        if !secret_follows {
+            return Some(last);
+        }
+        self.creates.then(|| {
+            RequestId::from_key(&format!("creation of {last}")).expect("the text is short")
+        })
+    }
 }
 
 impl Providers<'_> {
@@ -158,10 +178,17 @@ impl Providers<'_> {
             let names = settings.quirks.iter().map(|quirk| quirk.as_str());
             edits.push(edit(PROVIDER_QUIRK, names)?);
         }
+        let request = options.settings_request(!secret.is_empty());
+        let creation = |edits| CreateRequest {
+            request,
+            ..CreateRequest::new(ObjectKind::Service, edits)
+        };
         if options.creates {
             // A name that is taken is reported first, and without contacting the provider.
-            let creation = CreateRequest::new(ObjectKind::Service, edits.clone());
-            service.objects().create(&trial(caller), creation).await?;
+            service
+                .objects()
+                .create(&trial(caller), creation(edits.clone()))
+                .await?;
         }
         // The stored secret counts only if the issuer stays the same, because it must not be sent
         // to another one.
@@ -180,7 +207,11 @@ impl Providers<'_> {
         let saved = match stored {
             Some(stored) => {
                 let target = ObjectSelector::AccountId(stored.account.id);
-                let change = ChangeRequest::new(target, edits);
+                let mut change = ChangeRequest {
+                    expected_version: options.expected_version,
+                    request,
+                    ..ChangeRequest::new(target, edits)
+                };
                 // From this level on, the change itself revokes the secret.
                 let is_old_level = service.node.read()?.level()? < FeatureLevel::SAFE_DEFAULTS;
                 if let Some(old_secret) = &stored.secret
@@ -190,12 +221,12 @@ impl Providers<'_> {
                 {
                     self.revoke_secret_before(caller, &change, old_secret.id)
                         .await?;
+                    // The revocation has checked the version, and then changed it.
+                    change.expected_version = None;
                 }
                 service.objects().modify(caller, change)
             }
-            None => service
-                .objects()
-                .create(caller, CreateRequest::new(ObjectKind::Service, edits)),
+            None => service.objects().create(caller, creation(edits)),
         };
         let saved = saved.await?;
         if caller.dry_run {
@@ -216,7 +247,13 @@ impl Providers<'_> {
                     .sso()
                     .encrypt(&own_issuer, SECRET, secret.as_bytes()),
             };
-            self.propose(caller, admin, step).await?;
+            let operation = Operation::Provider(Box::new(step));
+            service
+                .check_growth(caller, options.request, &operation)
+                .await?;
+            service
+                .propose_any(caller, admin, options.request, operation)
+                .await?;
         }
         let view = service.node.read()?;
         let provider = Provider::find(&view, &settings.name)?.ok_or(Error::Unknown)?;
@@ -282,6 +319,7 @@ impl Providers<'_> {
                 .map(|secret| crate::secret_fingerprint(&secret))
                 .unwrap_or_default(),
             id: provider.account.id,
+            version: provider.account.version,
             permissions: Permission::ALL
                 .into_iter()
                 .filter(|permission| permission.is_set_on(&provider.account))

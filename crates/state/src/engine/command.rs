@@ -149,6 +149,7 @@ stored_oneof! {
         ReleaseGrant { grant } => ReleaseGrant(grant),
         EndStaleLogins { account } => EndStaleLogins(account),
         NoteSweep(cursor) => NoteSweep(cursor),
+        RecordRequest(fingerprint) => RecordRequest(fingerprint),
         UseAssertion(assertion) => UseAssertion(assertion),
         IssueAdminToken(token) => IssueAdminToken(token),
         ConfigureSso(sso) => ConfigureSso(sso),

@@ -151,7 +151,10 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
         let text = "An identity provider with this name already exists. Choose another name.";
         return Ok(page.error(StatusCode::CONFLICT, text).into());
     }
-    let options = SaveOptions { creates: true };
+    let options = SaveOptions {
+        creates: true,
+        ..SaveOptions::default()
+    };
     Ok(save(visit, draft, options)
         .await
         .unwrap_or_else(|error| error_reply(page, &error)))

@@ -110,6 +110,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::ReleaseGrant { .. }
             | Asks::EndStaleLogins { .. }
             | Asks::NoteSweep(_)
+            | Asks::RecordRequest(_)
             | Asks::UseAssertion(_)
             | Asks::IssueAdminToken(_)
             | Asks::ConfigureSso(_)

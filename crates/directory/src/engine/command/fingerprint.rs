@@ -249,6 +249,7 @@ impl Operation {
                 .number(cursor.passes.into())
                 .number(cursor.last_pass_end.0)
                 .bytes(cursor.account.as_bytes()),
+            Operation::RecordRequest(fingerprint) => hash.tag(58).bytes(fingerprint.as_bytes()),
             Operation::RunDueTask => hash.tag(43),
             Operation::ControlTarget(control) => {
                 hash.tag(44)

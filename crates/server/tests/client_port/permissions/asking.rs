@@ -157,7 +157,10 @@ impl AuthorizationTestGrpcClient {
                 let to = "ana@example.org".to_owned();
                 let mut client = MailClient::new(self.channel.clone());
                 client
-                    .send_test_mail(self.by(SendTestMailRequest { to }))
+                    .send_test_mail(self.by(SendTestMailRequest {
+                        to,
+                        ..Default::default()
+                    }))
                     .await
                     .map(drop)
             }

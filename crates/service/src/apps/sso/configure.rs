@@ -50,6 +50,8 @@ pub struct SsoUpdate {
     pub renews_keys: bool,
     /// Id of a request that renews the keys, so that a retry does not renew them again.
     pub renewal_request: Option<RequestId>,
+    /// If set, the change fails unless the configuration has this version.
+    pub expected_version: Option<Revision>,
     /// Minimum number of SAML keys. Missing keys are generated.
     pub saml_keys_min: usize,
     /// Id of a SAML key to remove, or empty. The only remaining key is never removed.
@@ -97,6 +99,9 @@ pub enum SsoUpdateError {
     /// Every attempt to store the configuration conflicted with a concurrent change.
     #[error("someone else changed the configuration at the same time; try again")]
     ChangedMeanwhile,
+    /// The configuration does not have the version that the request expects.
+    #[error("the settings have changed since they were read; read them again")]
+    VersionMismatch,
     /// The request failed for a reason that is not specific to single sign-on.
     #[error(transparent)]
     Failed(#[from] ServiceError),
@@ -174,6 +179,14 @@ impl Sso<'_> {
                 return Ok(self.read_overview()?);
             }
             let stored = self.service.node.read()?.sso_configuration()?;
+            // The command has no effect unless the configuration still has this version.
+            if let Some(expected) = change.expected_version
+                && stored
+                    .as_ref()
+                    .is_none_or(|stored| stored.version != expected)
+            {
+                return Err(SsoUpdateError::VersionMismatch);
+            }
             let new = self
                 .apply_update(caller, stored.clone(), &change, threads)
                 .await?;
