@@ -211,7 +211,12 @@ impl Schemas {
             Shape::Bool => json!({"type": "boolean"}),
             Shape::Integer(range) => {
                 let is_short = range.max <= i32::MAX.cast_unsigned().into();
-                json!({"type": "integer", "format": if is_short { "int32" } else { "int64" }})
+                json!({
+                    "type": "integer",
+                    "format": if is_short { "int32" } else { "int64" },
+                    "minimum": range.min,
+                    "maximum": range.max,
+                })
             }
             Shape::Text => json!({"type": "string"}),
             Shape::Bytes => json!({"type": "string", "contentEncoding": "base64"}),
@@ -322,6 +327,17 @@ mod tests {
             assert!(seen.insert(id.clone()), "{id}");
         }
         assert_eq!(seen.len(), ROUTES.len());
+    }
+
+    #[test]
+    fn an_integer_has_the_range_of_its_type() {
+        let document: Value = serde_json::from_str(DOCUMENT.as_str()).unwrap();
+        let parameters = &document["paths"]["/imports"]["post"]["parameters"];
+        let mut parameters = parameters.as_array().unwrap().iter();
+        let approve = parameters.find(|parameter| parameter["name"] == "approve");
+        let schema = &approve.unwrap()["schema"];
+        assert_eq!(schema["minimum"], 0);
+        assert_eq!(schema["maximum"], u32::MAX);
     }
 
     #[test]
