@@ -396,7 +396,11 @@ def check_row(fixture: Fixture, document: Document, row: Row) -> list[str]:
         return check(row.request, everyone)
     dry_run = f"{row.request}{'&' if '?' in row.request else '?'}dry_run=true"
     denied = [caller for caller in everyone if not row.allows(caller)]
-    return check(dry_run, everyone) + check(row.request, denied, keeps_revision=not row.denied_in_log)
+    failures = check(dry_run, everyone) + check(row.request, denied, keeps_revision=not row.denied_in_log)
+    if row.denied_in_log:
+        # A read-only token never reaches the log.
+        failures += check(row.request, [caller for caller in denied if caller in READ_ONLY])
+    return failures
 
 
 def check_request(fixture: Fixture, document: Document, row: Row, request: str, callers: list[str]) -> Iterator[str]:

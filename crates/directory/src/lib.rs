@@ -177,7 +177,7 @@ pub use model::{
     value::{AttributeValue, is_true},
 };
 pub use permissions::{
-    Action, PasswordAction, Role, authorize, is_held_by_stranger, is_privileged,
+    Action, PasswordAction, Role, authorize, check_write_scope, is_held_by_stranger, is_privileged,
     privacy::{UnknownAttributeCategory, VisibleAttributes},
     roles_in_use, roles_of,
 };

@@ -69,6 +69,7 @@ use std::{collections::BTreeSet, fmt};
 
 pub(crate) use admins::has_permanent_admin;
 use by_token::check_token;
+pub use by_token::check_write_scope;
 pub use joining::is_privileged;
 use strum::IntoStaticStr;
 pub use vouching::is_held_by_stranger;

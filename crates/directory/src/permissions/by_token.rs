@@ -8,6 +8,7 @@ use crate::{
         token::{AccountToken, TokenId, TokenPurpose, TokenScope},
     },
     engine::{
+        command::{Command, Operation, TokenSelector},
         execute::{ExecutionError, reject},
         level::FeatureLevel,
         rejection::Rejection,
@@ -68,6 +69,34 @@ pub(super) fn check_token<O: ObjectView>(
         | TokenPurpose::RememberedDevice
         | TokenPurpose::ProviderSecret => reject(Rejection::OutOfScope { needed: None }),
     }
+}
+
+/// Rejects a command of an API token or admin access token without the write scope. The rules would
+/// reject it too, but only after it has taken a place in the log, so a server checks this before it
+/// proposes. The outer error means that the state could not be read.
+pub fn check_write_scope<O: ObjectView>(
+    objects: &O,
+    command: &Command,
+) -> Result<Result<(), Rejection>, O::Error> {
+    let Some(token) = command.principal.token(objects)? else {
+        return Ok(Ok(()));
+    };
+    let is_for_api = matches!(
+        token.purpose,
+        TokenPurpose::Program | TokenPurpose::AdminAccess
+    );
+    if !is_for_api || token.scope >= TokenScope::Write {
+        return Ok(Ok(()));
+    }
+    let revokes_itself = matches!(
+        command.operation,
+        Operation::RevokeTokens { tokens: TokenSelector::Id(id) } if id == token.id
+    );
+    if revokes_itself && token.purpose == TokenPurpose::AdminAccess {
+        return Ok(Ok(()));
+    }
+    let needed = Some(TokenScope::Write);
+    Ok(Err(Rejection::OutOfScope { needed }))
 }
 
 /// Checks an operation with an API token or an admin access token.

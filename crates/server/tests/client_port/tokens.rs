@@ -131,6 +131,17 @@ async fn a_token_is_limited_by_its_scope_and_by_its_account() {
     let out_of_scope = (Code::PermissionDenied, "OUT_OF_SCOPE".to_owned());
     let refused = refusal(client.update_account(shown(&reading, described())).await);
     assert_eq!(refused, out_of_scope);
+    // The log would answer `TOKEN_NOT_FOUND`, so this command was never proposed.
+    let (revoked, _) = create(&admin, "").await;
+    let revocation_by_admin = tokens(&admin).revoke_tokens(revocation(&revoked)).await;
+    revocation_by_admin.expect("revoked");
+    let mut reader = tokens(&server.connect_without_certificate().await);
+    let refused = refusal(
+        reader
+            .revoke_tokens(shown(&reading, revocation(&revoked)))
+            .await,
+    );
+    assert_eq!(refused, out_of_scope, "a missing token");
     let changed = client.update_account(shown(&writing, described())).await;
     changed.expect("its own key");
     let refused = refusal(client.update_account(shown(&writing, renewed())).await);

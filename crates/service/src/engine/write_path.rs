@@ -146,10 +146,12 @@ impl DirectoryService {
         }
         let command = self.command(&caller.address, principal, request, operation);
         // Two checks that the state machine does not make: a password without MFA must be enough
-        // for this command, and an account must not delete itself. A denial is returned only inside
-        // `propose` below, so that the audit log records it.
+        // for this command, and an account must not delete itself. The third keeps the commands of
+        // read-only tokens out of the log. A denial is returned only inside `propose` below, so
+        // that the audit log records it.
         let local_checks = bare_password::check_command(caller, &self.node, &command)
-            .and_then(|()| self.permissions().check_own_deletion(&command));
+            .and_then(|()| self.permissions().check_own_deletion(&command))
+            .and_then(|()| self.permissions().check_scope(caller, &command));
         if caller.dry_run {
             local_checks?;
             self.read_barrier(caller).await?;

@@ -3,14 +3,15 @@
 
 use quorid_directory::{
     Action, Command, DirectoryHistoryReader as _, ObjectChangeKind, ObjectId, ObjectKind,
-    ObjectView as _, Operation, Principal, Role, StateView as _, authorize, roles_of,
+    ObjectView as _, Operation, Principal, Role, StateView as _, TokenPurpose, authorize,
+    check_write_scope, roles_of,
 };
 use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
 
 use super::visibility::Visibility;
 use crate::{
-    Caller, Permissions, ServiceError,
+    Caller, LoginCredentials, Permissions, ServiceError,
     authentication::bare_password::{self, usable_roles},
     engine::audit::refused,
     model::objects::or_rejected,
@@ -184,6 +185,31 @@ impl Permissions<'_> {
         // First the replicated rules, then whether a password without MFA is enough.
         or_rejected(view, authorize(view, now, principal, action)?)?;
         bare_password::check_action(caller, view, principal, action)
+    }
+
+    /// Denies a command of a read-only token, so that such a token cannot grow the log. Many
+    /// commands are proposed without a decisive check of permissions, such as those for a missing
+    /// object, which may be retries.
+    pub(crate) fn check_scope(
+        self,
+        caller: &Caller,
+        command: &Command,
+    ) -> Result<(), ServiceError> {
+        // Other clients open no view, because that commits the current batch.
+        let has_api_token = matches!(
+            caller.login,
+            Some(
+                LoginCredentials::Token {
+                    purpose: TokenPurpose::Program,
+                    ..
+                } | LoginCredentials::AccessToken { .. }
+            )
+        );
+        if !has_api_token {
+            return Ok(());
+        }
+        let view = self.service.node.read()?;
+        or_rejected(&view, check_write_scope(&view, command)?)
     }
 
     /// Denies a command by which an account deletes itself, also by undoing its own creation or
