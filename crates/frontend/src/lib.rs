@@ -17,6 +17,7 @@ pub mod methods;
 pub mod metrics;
 pub mod route_table;
 pub mod servers;
+pub mod transfers;
 
 use std::sync::Arc;
 
@@ -42,7 +43,7 @@ pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
     servers::StatusCache,
 };
-use crate::{backups::BackupPlaces, metrics::Metrics};
+use crate::{backups::BackupPlaces, metrics::Metrics, transfers::TransferSlots};
 
 /// State and services that all client interfaces share.
 pub struct Frontend {
@@ -80,10 +81,10 @@ pub struct Frontend {
     pub large_responses: LargeResponseLimit,
     /// Has a permit for each import that may run now, of [`Self::IMPORTS_MAX`].
     pub imports: Arc<Semaphore>,
-    /// Has a permit for each call with a file that may start now, of [`Self::UPLOADS_MAX`].
-    pub uploads: Semaphore,
-    /// Has a permit for each export that may start now, of [`Self::EXPORTS_MAX`].
-    pub exports: Semaphore,
+    /// The [`Self::UPLOADS_MAX`] slots for calls with a file.
+    pub uploads: TransferSlots,
+    /// The [`Self::EXPORTS_MAX`] slots for exports.
+    pub exports: TransferSlots,
     /// Time at which the server started.
     pub started: Instant,
     /// State of this server's scheduled backups.

@@ -58,12 +58,17 @@ pub(super) async fn dispatch(State(frontend): State<Arc<Frontend>>, request: Req
             Some(method) => {
                 let caller = caller_of(request.headers(), request.extensions(), Interface::Api);
                 let caller = caller.map_err(status::to_status);
-                let (bytes_max, _permit) = match &caller {
+                let (bytes_max, permit) = match &caller {
                     Ok(caller) => match limits::admit_transfer(frontend, path, caller).await {
                         Ok(permit) => (limits::message_bytes_max(path), permit),
                         Err(status) => return status.into_http(),
                     },
                     Err(_) => (MESSAGE_BYTES_MAX, None),
+                };
+                let request = if permit.is_some() {
+                    request.map(limits::require_progress)
+                } else {
+                    request
                 };
                 let method =
                     service_fn(|request| call_unary(frontend, path, method, &caller, request));

@@ -43,6 +43,7 @@ use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
 use quorid_service::{IfNotLeader, Interface, ReadConsistency};
 use tokio::time::Instant;
+use tonic::{Code, Status};
 
 pub use self::{
     forward::serve_forwarded_calls, openapi::DOCUMENT as OPENAPI, problem::Problem,
@@ -147,7 +148,12 @@ async fn call(
     let mut caller = permissions.require_login(caller).await?;
     let authenticated_at = Instant::now();
 
-    let _permit = limits::admit_transfer(frontend, &route.grpc_path, &caller).await?;
+    let permit = limits::admit_transfer(frontend, &route.grpc_path, &caller).await?;
+    let body = if permit.is_some() {
+        limits::require_progress(body)
+    } else {
+        body
+    };
     let message_bytes_max = limits::message_bytes_max(&route.grpc_path);
     let body = read_body(
         &parts.headers,
@@ -197,9 +203,12 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
     if length.is_some_and(|length| length > bytes_max) {
         return Err(Problem::too_large(bytes_max));
     }
-    // If the connection has broken instead, nobody reads the response.
     let read = to_bytes(body, bytes_max).await;
-    read.map_err(|_| Problem::too_large(bytes_max))
+    read.map_err(|error| match Status::try_from_error(Box::new(error)) {
+        Ok(too_slow) if too_slow.code() == Code::InvalidArgument => too_slow.into(),
+        // If the connection has broken instead, nobody reads the response.
+        Ok(_) | Err(_) => Problem::too_large(bytes_max),
+    })
 }
 
 fn respond(route: &Route, encoded: &Bytes, is_dry_run: bool) -> Response {

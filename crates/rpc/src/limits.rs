@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use quorid_admin::status;
+use axum::body::{Body, BodyDataStream, Bytes};
+use futures_util::{TryStreamExt as _, stream};
+use quorid_admin::status::{self, RequestError};
 use quorid_api::{BULK_METHODS, Draft};
 use quorid_directory::SsoConfiguration;
-use quorid_frontend::Frontend;
+use quorid_frontend::{Frontend, transfers::TransferPermit};
 use quorid_service::Caller;
-use tokio::sync::SemaphorePermit;
+use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
 /// Maximum size in bytes of a request message, for most services.
@@ -24,6 +26,11 @@ pub(crate) const DEADLINE_MAX: Duration = Duration::from_secs(60);
 /// whole directory in this time.
 const MEMBERS_DEADLINE_MAX: Duration = Duration::from_secs(120);
 const BULK_DEADLINE_MAX: Duration = Duration::from_hours(1);
+
+/// A call with a permit for a transfer must send this many bytes, or the rest of its request, in
+/// each [`STEP_TIME_MAX`]. Otherwise a stalled client would keep its permit for an hour.
+const STEP_BYTES: usize = 256 << 10;
+const STEP_TIME_MAX: Duration = Duration::from_secs(30);
 
 const IMPORT_METHOD: &str = "/quorid.v1.Bulk/ImportFile";
 const APPLY_METHODS: [&str; 2] = [
@@ -52,30 +59,79 @@ pub(crate) fn deadline_max(path: &str) -> Duration {
 }
 
 /// Authorizes a call that sends or fetches a file, before its request is read, and limits how many
-/// of them run at once. The call must keep the permit. Other methods need none.
+/// of them run at once. The call must keep the permit, and read its request through
+/// [`require_progress`]. Other methods need no permit.
 pub(crate) async fn admit_transfer<'a>(
     frontend: &'a Frontend,
     path: &str,
     caller: &Caller,
-) -> Result<Option<SemaphorePermit<'a>>, Status> {
+) -> Result<Option<TransferPermit<'a>>, Status> {
     let service = &frontend.service;
     // The futures are boxed, so that they do not enlarge that of every call.
-    let (authorized, permits) = if path == IMPORT_METHOD {
+    let (authorized, slots) = if path == IMPORT_METHOD {
         let check = service.permissions().authorize_import(caller);
         (Box::pin(check).await, &frontend.uploads)
     } else if APPLY_METHODS.contains(&path) {
         let what = "applying a configuration";
         let check = service.permissions().authorize_admin(caller, what);
-        (Box::pin(check).await.map(drop), &frontend.uploads)
+        (Box::pin(check).await, &frontend.uploads)
     } else if path.starts_with(EXPORT_PREFIX) {
         let check = service.authorize_auditor(caller, "exporting the directory");
-        (Box::pin(check).await.map(drop), &frontend.exports)
+        (Box::pin(check).await, &frontend.exports)
     } else {
         return Ok(None);
     };
-    authorized.map_err(status::to_status)?;
-    let busy = |_| status::busy("this server is transferring too many files".to_owned());
-    permits.try_acquire().map(Some).map_err(busy)
+    let principal = authorized.map_err(status::to_status)?;
+    let Some(permit) = slots.try_acquire(principal.actor()) else {
+        let why = "this server is transferring too many files, for you or in total";
+        return Err(status::busy(why.to_owned()));
+    };
+    Ok(Some(permit))
+}
+
+/// Makes a request body fail with a [`Status`] if it arrives too slowly.
+pub(crate) fn require_progress(body: Body) -> Body {
+    let upload = Upload {
+        chunks: body.into_data_stream(),
+        step_bytes: 0,
+        deadline: Instant::now() + STEP_TIME_MAX,
+    };
+    Body::from_stream(stream::try_unfold(upload, Upload::next_chunk))
+}
+
+struct Upload {
+    chunks: BodyDataStream,
+    /// Number of bytes that have arrived in the current step.
+    step_bytes: usize,
+    /// End of the current step.
+    deadline: Instant,
+}
+
+impl Upload {
+    async fn next_chunk(mut self) -> Result<Option<(Bytes, Self)>, axum::Error> {
+        let Ok(next) = timeout_at(self.deadline, self.chunks.try_next()).await else {
+            return Err(axum::Error::new(too_slow()));
+        };
+        let Some(chunk) = next? else {
+            return Ok(None);
+        };
+        self.step_bytes += chunk.len();
+        if self.step_bytes >= STEP_BYTES {
+            self.step_bytes = 0;
+            self.deadline = Instant::now() + STEP_TIME_MAX;
+        }
+        Ok(Some((chunk, self)))
+    }
+}
+
+fn too_slow() -> Status {
+    let message = format!(
+        "the request arrives too slowly; send at least {} KiB every {} s",
+        STEP_BYTES >> 10,
+        STEP_TIME_MAX.as_secs()
+    );
+    let field = "body";
+    RequestError::Field { field, message }.into()
 }
 
 /// Returns the maximum size of a request that has passed [`admit_transfer`].
@@ -96,9 +152,32 @@ pub(crate) fn message_bytes_max(path: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::convert::Infallible;
+
+    use axum::body::to_bytes;
+    use futures_util::StreamExt as _;
     use quorid_frontend::methods::METHODS;
+    use tokio::time::sleep;
 
     use super::*;
+
+    /// Reads a body of ten chunks, each of which takes two thirds of a step.
+    async fn upload(chunk_bytes: usize) -> Result<Bytes, axum::Error> {
+        let chunks = stream::iter(0..10).then(move |_| async move {
+            sleep(STEP_TIME_MAX * 2 / 3).await;
+            Ok::<_, Infallible>(vec![0_u8; chunk_bytes])
+        });
+        to_bytes(require_progress(Body::from_stream(chunks)), usize::MAX).await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upload_may_take_long_but_must_not_trickle() {
+        assert_eq!(upload(STEP_BYTES).await.unwrap().len(), 10 * STEP_BYTES);
+
+        let error = upload(1).await.unwrap_err();
+        let status = Status::try_from_error(Box::new(error)).unwrap();
+        assert_eq!(status.message(), too_slow().message());
+    }
 
     #[test]
     fn only_methods_that_take_a_file_accept_large_requests() {

@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use quorid_directory::Revision;
 use quorid_frontend::{
     Frontend, StatusCache, backups::BackupPlaces, certificates::Entrance, metrics::Metrics,
+    transfers::TransferSlots,
 };
 use quorid_net::{
     ports::{
@@ -287,8 +288,8 @@ impl RunningServer {
             phase: phase_receiver,
             large_responses: LargeResponseLimit::default(),
             imports: Arc::new(tokio::sync::Semaphore::new(Frontend::IMPORTS_MAX)),
-            uploads: tokio::sync::Semaphore::new(Frontend::UPLOADS_MAX),
-            exports: tokio::sync::Semaphore::new(Frontend::EXPORTS_MAX),
+            uploads: TransferSlots::new(Frontend::UPLOADS_MAX),
+            exports: TransferSlots::new(Frontend::EXPORTS_MAX),
             started,
             backups: BackupPlaces::default(),
             entrance: Entrance::default(),

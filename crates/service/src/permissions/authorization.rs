@@ -74,12 +74,10 @@ impl Permissions<'_> {
 
     /// Checks that the client may create users, before the server parses its file. Each line is
     /// authorized again when it is imported.
-    pub async fn authorize_import(self, caller: &Caller) -> Result<(), ServiceError> {
+    pub async fn authorize_import(self, caller: &Caller) -> Result<Principal, ServiceError> {
         self.service.refresh_permissions(caller).await?;
         let action = Action::Create(ObjectKind::User, &[]);
-        self.authorize(caller, action, "importing users")
-            .await
-            .map(drop)
+        self.authorize(caller, action, "importing users").await
     }
 
     /// Checks that the client may import MFA methods.
