@@ -412,6 +412,15 @@ def errors(site: Site) -> None:
     check("HEAD", (head.status, head.body, "ETag" in head.headers), (200, b"", True))
 
 
+def export_warnings(site: Site) -> None:
+    """The headers of an export say what it leaves out"""
+    check("a complete export", site.api.send("GET", "/export/users").headers["quorid-warning-count"], "0")
+    headers = site.api.send("GET", "/export/groups").headers
+    warnings = headers.get_all("quorid-warning", [])
+    check(f"an expiring membership in {warnings}", any(text.startswith("staff: ") for text in warnings), True)
+    check("the number of warnings", headers["quorid-warning-count"], str(len(warnings)))
+
+
 def bad_bodies(site: Site) -> None:
     """A bad body gets a quick 4xx that names the field, and never quotes a secret"""
     api = site.api
@@ -625,6 +634,7 @@ def contradictions(site: Site) -> None:
 
 TESTS: list[Callable[[Site], None]] = [
     round_trips,
+    export_warnings,
     ports,
     patches,
     etags,

@@ -17,6 +17,7 @@ mod reader;
 mod request;
 mod routes;
 mod shape;
+mod warnings;
 mod writer;
 
 use std::{sync::Arc, time::Duration};
@@ -250,12 +251,15 @@ fn respond(route: &Route, encoded: &Bytes, is_dry_run: bool) -> Response {
         Reply::File {
             content,
             content_type,
+            warnings,
         } => {
+            let warnings = warnings::to_headers(message.texts(*warnings));
             let headers = [
                 (header::CONTENT_TYPE, message.text(*content_type)),
                 (header::CONTENT_DISPOSITION, "attachment"),
             ];
-            (status, headers, encoded.slice_ref(message.bytes(*content))).into_response()
+            let body = encoded.slice_ref(message.bytes(*content));
+            (status, warnings, headers, body).into_response()
         }
     }
 }

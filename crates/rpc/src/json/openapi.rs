@@ -11,6 +11,7 @@ use super::{
     request::{DRY_RUN, IDEMPOTENCY_KEY},
     routes::{Content, ROUTES, Reply, Route},
     shape::{Count, Field, Object, Shape, openapi_name},
+    warnings,
 };
 
 /// The document, as JSON.
@@ -147,6 +148,17 @@ impl Schemas {
             responses["200"] = json!({"description": "Result of a dry run", "content": content});
         } else {
             responses["200"] = json!({"description": "Success", "content": content});
+        }
+        if matches!(route.reply, Reply::File { .. }) {
+            let headers = &mut responses["200"]["headers"];
+            headers[warnings::COUNT_HEADER] = json!({
+                "description": "The number of warnings. Unless it is 0, the file is incomplete.",
+                "schema": {"type": "integer", "minimum": 0},
+            });
+            headers[warnings::HEADER] = json!({
+                "description": "What was left out, percent-encoded. Repeated for the first warnings.",
+                "schema": {"type": "string"},
+            });
         }
         responses
     }

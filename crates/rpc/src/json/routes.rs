@@ -87,6 +87,7 @@ pub(super) enum Reply {
     File {
         content: u32,
         content_type: u32,
+        warnings: u32,
     },
 }
 
@@ -233,6 +234,7 @@ impl Reply {
             None => Self::File {
                 content: field(name).number,
                 content_type: field("content_type").number,
+                warnings: field("warnings").number,
             },
         }
     }

@@ -65,6 +65,12 @@ impl<'a> Message<'a> {
         str::from_utf8(self.bytes(field)).expect(VALID)
     }
 
+    /// The values of a repeated string field.
+    pub(super) fn texts(&self, field: u32) -> impl Iterator<Item = &'a str> {
+        self.all(field)
+            .map(|value| str::from_utf8(value.bytes).expect(VALID))
+    }
+
     /// The keys and values of a map field.
     fn entries(&self, field: u32) -> impl Iterator<Item = (&'a str, Encoded<'a>)> {
         let entries = self.all(field).map(|entry| Self::decode(entry.bytes));
