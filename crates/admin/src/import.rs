@@ -15,6 +15,7 @@ mod derived_names;
 mod difference;
 mod file;
 mod groups;
+pub mod keycloak;
 mod ledger;
 mod memberships;
 mod pace;

@@ -12,7 +12,7 @@
 //! failure is reported, and the run continues.
 //!
 //! `formats/src/keycloak` translates the realm into a [`Site`] of records without I/O, and
-//! `cli/src/commands/import/keycloak` hands its users to the importer.
+//! `import/keycloak` hands its users to the importer.
 
 mod baseline;
 mod groups;

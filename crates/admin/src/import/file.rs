@@ -186,14 +186,20 @@ fn reject_seed(line: &mut ParsedImportLine) {
     }
 }
 
-/// Starts reading at once. The future has the result, and passes on a panic.
 fn read_in_thread<T: Send + 'static>(
     input: impl Input,
     consume: impl FnOnce(Reader<'_>) -> Result<T> + Send + 'static,
 ) -> impl Future<Output = Result<T>> + Send {
+    in_thread(move || input.read(consume))
+}
+
+/// Starts reading at once. The future has the result, and passes on a panic.
+pub(super) fn in_thread<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> impl Future<Output = Result<T>> + Send {
     let (sender, receiver) = oneshot::channel();
     let read = move || {
-        let result = catch_unwind(AssertUnwindSafe(|| input.read(consume)));
+        let result = catch_unwind(AssertUnwindSafe(work));
         // An error means that the import has stopped.
         drop(sender.send(result));
     };

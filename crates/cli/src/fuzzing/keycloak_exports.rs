@@ -77,7 +77,7 @@ fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
 }
 
 /// Checks that a second migration of the same user changes nothing.
-fn check_user(user: &User, rules: &UserRules) {
+fn check_user(user: &User, rules: &UserRules<'_>) {
     let first = rules.translate(user);
     let groups = rules.site.groups().len();
     assert!(first.groups.iter().all(|index| *index < groups));

@@ -15,6 +15,8 @@ use crate::entries::stored_username;
 #[derive(Default)]
 pub struct Survey {
     names: HashSet<u64>,
+    /// Number of users, without service accounts.
+    pub user_count: usize,
     /// Whether any user has a security key, and whether any has a passkey.
     pub passkey_kinds: [bool; 2],
     /// The users that stand for clients, by their client ids.
@@ -38,6 +40,7 @@ impl Survey {
             self.service_accounts.insert(client, user);
             return;
         }
+        self.user_count += 1;
         self.names.insert(hash(&stored_username(&user.username)));
         self.add_passkeys(user.passkey_kinds());
         self.attributes
@@ -46,18 +49,13 @@ impl Survey {
 
     /// Counts the users of another file.
     pub fn merge(&mut self, other: Self) {
+        self.user_count += other.user_count;
         self.names.extend(other.names);
         self.add_passkeys(other.passkey_kinds);
         self.service_accounts.extend(other.service_accounts);
         self.attributes.extend(other.attributes);
         self.roles.extend(other.roles);
         self.own_roles.extend(other.own_roles);
-    }
-
-    /// Whether there is any user.
-    #[must_use]
-    pub fn has_users(&self) -> bool {
-        !self.names.is_empty()
     }
 
     pub(super) fn has_user(&self, username: &str) -> bool {

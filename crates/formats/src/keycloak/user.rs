@@ -39,11 +39,11 @@ pub(super) const ADDED_PREFIX: &str = "keycloak_";
 pub const CLAIMED_VALUES_MAX: usize = 64;
 
 /// The rules for converting users to accounts.
-pub struct UserRules {
+pub struct UserRules<'s> {
     /// The translated realm.
     pub site: Arc<Site>,
     /// The schema, and the options `--map` and `--ignore` for the attributes of users.
-    pub columns: ImportColumnRules<'static>,
+    pub columns: ImportColumnRules<'s>,
     /// Value of `managed_by`, which marks the accounts as maintained by this migration.
     pub owner: String,
     /// Whether email addresses are imported even if Keycloak has not verified them.
@@ -86,7 +86,7 @@ impl User {
     }
 }
 
-impl UserRules {
+impl UserRules<'_> {
     /// Whether a custom attribute was added for a claim, by this run or an earlier one.
     fn is_claim_attribute(&self, name: &str) -> bool {
         let row = self.columns.schema.by_name(name);
@@ -461,7 +461,7 @@ impl TranslatedUser {
     /// The import line that creates the account, or that updates an existing one. `stored` is the
     /// existing account's `migrated_state`. A part that has not changed in Keycloak is not sent, so
     /// changes that were made in Quorid survive.
-    pub fn into_line(self, rules: &UserRules, stored: Option<&str>) -> ParsedAccount {
+    pub fn into_line(self, rules: &UserRules<'_>, stored: Option<&str>) -> ParsedAccount {
         let state = self.state();
         let mut line = self.account;
         let mut credentials = self.credentials;

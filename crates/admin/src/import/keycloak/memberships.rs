@@ -9,19 +9,18 @@ use std::{
 };
 
 use futures_util::TryStreamExt as _;
-use quorid_admin::{
-    document::migration::Migration,
-    groups::members::change_members,
-    import::{
-        report::{Effect, GROUP, ImportResult, NO_LINE, Report as _},
-        sync::{RealmPlan, Standing},
-    },
-};
 use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
 use uuid::Uuid;
 
-use super::Report;
-use crate::shared::errors::CommandResult;
+use crate::{
+    Error, Result,
+    document::migration::Migration,
+    groups::members::change_members,
+    import::{
+        report::{Effect, GROUP, ImportResult, NO_LINE, Recorder, Report},
+        sync::{RealmPlan, Standing},
+    },
+};
 
 /// Batch size: this many users are added to all their groups before the next batch starts. A batch
 /// fits in a server's cache, whereas processing a large realm group by group would touch most pages
@@ -56,7 +55,7 @@ impl Memberships {
         plan: &RealmPlan,
         mfa_group_index: usize,
         client: &Client,
-    ) -> CommandResult {
+    ) -> Result {
         // `index` is `None` for a group that was migrated earlier and is no longer in the realm.
         for (id, index) in migration.stored_groups() {
             let rows_to_add = index.and_then(|index| self.joining.remove(&index));
@@ -97,23 +96,23 @@ impl Memberships {
     }
 
     /// Adds the members, and reports all changes.
-    pub(super) async fn join(
+    pub(super) async fn join<R: Report>(
         mut self,
         migration: &Migration<'_>,
         plan: &RealmPlan,
         client: &Client,
-        report: &mut Report,
-    ) -> CommandResult {
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
         let targets = migration.targets().groups;
         // Drop the users who got no account, and the groups that were skipped.
         self.joining.retain(|index, rows| {
             rows.retain(|row| plan.account(*row).is_some());
             targets[*index].is_some() && !rows.is_empty()
         });
-        let all_rows = self.joining.values().flatten();
         let batches = if client.is_dry_run() {
             BTreeSet::new()
         } else {
+            let all_rows = self.joining.values().flatten();
             all_rows.map(|row| row / BATCH_USERS).collect()
         };
         for batch in batches {
@@ -129,7 +128,7 @@ impl Memberships {
                 };
                 let group = targets[*index].as_deref().unwrap_or_default();
                 let changed = change_members(client, group, members).await;
-                match changed.map_err(quorid_admin::Error::from) {
+                match changed.map_err(Error::from) {
                     Err(error) if error.concerns_one_object() => {
                         let name = format!("{GROUP}{}", migration.group_name(*index));
                         let message = format!("members were left out: {error}");
@@ -150,14 +149,16 @@ impl Memberships {
             if joined + left > 0 {
                 let name = format!("{GROUP}{}", migration.group_name(index));
                 let fields = vec![format!("{joined} join, {left} leave")];
-                report.record(NO_LINE, ImportResult::new(Effect::Updated, name, fields))?;
+                let mut result = ImportResult::new(Effect::Updated, name, fields);
+                result.members_added = joined;
+                report.record(NO_LINE, result)?;
             }
         }
         Ok(())
     }
 }
 
-async fn remove(group: &str, users: Vec<Uuid>, client: &Client) -> CommandResult {
+async fn remove(group: &str, users: Vec<Uuid>, client: &Client) -> Result {
     let users = users.into_iter().map(AccountName::Id);
     let members = MemberChanges {
         add: Vec::new(),

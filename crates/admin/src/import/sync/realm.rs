@@ -122,7 +122,7 @@ impl RealmPlanner {
         &mut self,
         position: FilePosition,
         user: TranslatedUser,
-        rules: &UserRules,
+        rules: &UserRules<'_>,
     ) -> Option<usize> {
         let row = self.planner.rows.len();
         let claim = Conflicts::claim(&user);

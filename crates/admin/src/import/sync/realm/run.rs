@@ -100,7 +100,7 @@ impl RealmPlan {
         &mut self,
         import: &Import,
         users: impl Stream<Item = (FilePosition, TranslatedUser)>,
-        rules: &UserRules,
+        rules: &UserRules<'_>,
         mfa_group: Option<String>,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
@@ -122,7 +122,7 @@ impl RealmPlan {
         row: usize,
         position: FilePosition,
         mut user: TranslatedUser,
-        rules: &UserRules,
+        rules: &UserRules<'_>,
         is_dry_run: bool,
     ) -> Result<Task, ImportReadError> {
         let export_changed_error = || ImportReadError {
