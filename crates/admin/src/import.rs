@@ -14,6 +14,7 @@ mod calls;
 mod derived_names;
 mod difference;
 mod file;
+pub mod group_file;
 mod groups;
 pub mod keycloak;
 mod ledger;
@@ -48,7 +49,7 @@ use self::{
 };
 pub use self::{
     file::{Action, Input, Reader, SyncOptions},
-    upload::{Survey, Upload},
+    upload::{DumpOptions, Survey, Upload},
 };
 use crate::{Error, ErrorKind, Result};
 

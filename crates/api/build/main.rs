@@ -117,6 +117,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             ".quorid.v1.ImportCredentialsRequest",
             ".quorid.v1.ImportCredentialsRequest.person",
             ".quorid.v1.ImportFileRequest",
+            ".quorid.v1.ImportRealmRequest",
             ".quorid.v1.ImportedCredentials",
             ".quorid.v1.Invitation",
             ".quorid.v1.PlanItem",

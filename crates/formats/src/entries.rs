@@ -110,13 +110,16 @@ pub(super) struct LdifAccounts {
 }
 
 /// Why it is unknown which users to delete.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum LdifUsernamesError {
     /// The invalid entry at this line has no readable username, so it could belong to anybody.
+    #[error("the entry at line {0} has no username")]
     Nameless(u64),
     /// There is no valid account, which suggests a wrong filter or missing permissions.
+    #[error("there is no valid user")]
     Empty,
     /// The stored accounts cannot be read.
+    #[error(transparent)]
     Unreadable(ImportReadError),
 }
 

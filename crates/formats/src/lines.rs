@@ -319,7 +319,9 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
             }
             AccountFileFormat::Csv => Self::open_csv(input, &columns),
             AccountFileFormat::Jsonl => Self::open_json(input, columns),
-            AccountFileFormat::Ldif => read_entries(input, columns, storage).map(Self::from_ldif),
+            AccountFileFormat::Ldif => {
+                read_entries(input, LdifImportConverter::new(columns, storage)).map(Self::from_ldif)
+            }
         }
     }
 }
@@ -517,14 +519,12 @@ fn reject_utf16(input: &mut TextDecodingReader<impl BufRead>) -> Result<(), Stri
 }
 
 /// Reads a whole LDIF file, and converts its entries to accounts and groups.
-fn read_entries<R: BufRead>(
+pub fn read_entries<R: BufRead>(
     mut input: TextDecodingReader<R>,
-    columns: ImportColumnRules<'_>,
-    storage: Box<dyn ImportBlockStorage>,
+    mut entries: LdifImportConverter<'_>,
 ) -> Result<LdifContent, String> {
     reject_utf16(&mut input)?;
     let mut reader = LdifReader::new(input);
-    let mut entries = LdifImportConverter::new(columns, storage);
     let mut is_empty = true;
     while let Some(LdifRecord { line, content }) =
         reader.next_record().map_err(|error| error.to_string())?

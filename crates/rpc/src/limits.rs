@@ -32,7 +32,8 @@ const BULK_DEADLINE_MAX: Duration = Duration::from_hours(1);
 const STEP_BYTES: usize = 256 << 10;
 const STEP_TIME_MAX: Duration = Duration::from_secs(30);
 
-const IMPORT_METHOD: &str = "/quorid.v1.Bulk/ImportFile";
+const IMPORT_METHODS: [&str; 2] = ["/quorid.v1.Bulk/ImportFile", "/quorid.v1.Bulk/ImportGroups"];
+const REALM_METHOD: &str = "/quorid.v1.Bulk/ImportRealm";
 const APPLY_METHODS: [&str; 2] = [
     "/quorid.v1.Documents/ApplyDocument",
     "/quorid.v1.Documents/ApplyBundle",
@@ -68,9 +69,13 @@ pub(crate) async fn admit_transfer<'a>(
 ) -> Result<Option<TransferPermit<'a>>, Status> {
     let service = &frontend.service;
     // The futures are boxed, so that they do not enlarge that of every call.
-    let (authorized, slots) = if path == IMPORT_METHOD {
+    let (authorized, slots) = if IMPORT_METHODS.contains(&path) {
         let check = service.permissions().authorize_import(caller);
         (Box::pin(check).await, &frontend.uploads)
+    } else if path == REALM_METHOD {
+        let what = "migrating a realm";
+        let check = service.permissions().authorize_admin(caller, what);
+        (Box::pin(check).await.map(drop), &frontend.uploads)
     } else if APPLY_METHODS.contains(&path) {
         let what = "applying a configuration";
         let check = service.permissions().authorize_admin(caller, what);
@@ -136,7 +141,7 @@ fn too_slow() -> Status {
 
 /// Returns the maximum size of a request that has passed [`admit_transfer`].
 pub(crate) fn message_bytes_max(path: &str) -> usize {
-    if path == IMPORT_METHOD {
+    if IMPORT_METHODS.contains(&path) || path == REALM_METHOD {
         IMPORT_BYTES_MAX
     } else if APPLY_METHODS.contains(&path) {
         APPLY_BYTES_MAX
@@ -184,7 +189,9 @@ mod tests {
         let is_large = |path: &&str| message_bytes_max(path) > 1 << 20;
         let mut large: Vec<_> = BULK_METHODS.iter().copied().filter(is_large).collect();
         large.sort_unstable();
-        assert_eq!(large, [IMPORT_METHOD, APPLY_METHODS[1], APPLY_METHODS[0]]);
+        let [file, groups] = IMPORT_METHODS;
+        let [document, bundle] = APPLY_METHODS;
+        assert_eq!(large, [file, groups, REALM_METHOD, bundle, document]);
         let is_export = |path: &&str| path.starts_with(EXPORT_PREFIX);
         assert_eq!(BULK_METHODS.iter().copied().filter(is_export).count(), 3);
     }

@@ -1,6 +1,7 @@
-//! `Bulk.ImportFile`: imports or syncs an uploaded file on this server.
+//! The calls of `quorid.v1.Bulk` that import, sync or migrate an uploaded file on this server.
 
 mod collector;
+mod keycloak;
 mod wording;
 
 use std::{mem::take, sync::Arc};
@@ -9,16 +10,20 @@ use bytes::Bytes;
 use clap::ValueEnum;
 use quorid_api::{
     AccountName, Client, INVITATIONS_MAX,
-    proto::{ImportFileRequest, ImportReport},
+    proto::{ImportFileRequest, ImportGroupsRequest, ImportReport},
 };
 use quorid_directory::SourceSettings;
-use quorid_formats::ReadOptions;
+use quorid_formats::{ReadOptions, encoding::Encoding};
 use quorid_service::{ReadConsistency, ServiceError};
 use tokio::sync::OwnedSemaphorePermit;
 use zeroize::Zeroizing;
 
 use self::{collector::Collector, wording::Wording};
-use super::{Action, Import, SyncOptions, Upload, report::Recorder, sync::Source};
+use super::{
+    Action, DumpOptions, Import, SyncOptions, Upload,
+    report::{Recorder, Report as _},
+    sync::{Mode, Source},
+};
 use crate::{
     Error, Result,
     call::{Call, CallResult},
@@ -42,33 +47,26 @@ impl Call<'_> {
                 .authorize_admin(self.caller, "syncing a file")
                 .await?;
         }
-        let Ok(permit) = Arc::clone(&self.frontend.imports).try_acquire_owned() else {
-            return Err(CallError::busy("this server is running too many imports"));
+        let dump = DumpOptions {
+            is_active_directory: request.active_directory,
+            replaces_passwords: request.replace_passwords,
+            deletes_others: request.delete,
         };
-        let objects = self.service.objects();
-        let schema = objects.fresh_schema(self.caller, ReadConsistency::Linearizable);
+        let update = request.update || matches!(action, Action::Sync(_));
         let upload = Upload {
-            content: Bytes::from_owner(Content {
-                bytes: content,
-                _permit: permit,
-            }),
             format: choice("format", &request.format)?,
-            encoding: non_empty(&request.encoding)
-                .map(str::parse)
-                .transpose()
-                .map_err(|why: String| invalid("encoding", &why))?,
-            options: read_options(&request)?,
-            update: request.update || matches!(action, Action::Sync(_)),
-            schema: schema.await?,
+            encoding: encoding(&request.encoding)?,
+            dump: non_empty(&request.migrate).and(Some(dump)),
+            ..self
+                .upload(content, read_options(&request)?, update)
+                .await?
         };
-
-        // Each request of the import is authenticated anew, so a revocation stops it.
-        let mut caller = self.caller.clone().after_request();
-        caller.dry_run |= request.dry_run;
-        let client = Call::new(self.frontend, &caller).client();
+        let import = self.importer(&upload, request.dry_run);
+        let is_dry_run = import.client.is_dry_run();
         if request.invite {
             // A dry run without any accounts checks the permission and the email settings.
-            client.dry_run().send_invitations(&[], false, None).await?;
+            let client = import.client.dry_run();
+            client.send_invitations(&[], false, None).await?;
         }
         let surveyed = upload.clone();
         let survey = self.frontend.threads.run_in_pool(move || surveyed.survey());
@@ -79,17 +77,7 @@ impl Call<'_> {
             permissions.authorize_credential_import(self.caller).await?;
         }
 
-        let import = Import {
-            client,
-            schema: upload.schema.clone(),
-            in_flight: Upload::IN_FLIGHT,
-            update: upload.update,
-            creates_groups: true,
-            // The CLI stops at a denied line. The caller's role is known here, so a denial concerns
-            // only its line, such as that of an admin.
-            skips_denied: true,
-        };
-        let invites = request.invite && !caller.dry_run;
+        let invites = request.invite && !is_dry_run;
         let mut report = Recorder::new(Collector::new(survey, invites), &import);
         // `upload` keeps the permit until the call ends.
         let mut result = Box::pin(import.run_file(upload.clone(), action, &mut report)).await;
@@ -99,7 +87,86 @@ impl Call<'_> {
         {
             result = invite(&import.client, &accounts, &mut report.invited).await;
         }
-        self.at_current_revision(report.finish(result.err(), caller.dry_run)?)
+        self.at_current_revision(report.finish(result.err(), is_dry_run)?)
+    }
+
+    pub(crate) async fn import_groups(
+        self,
+        request: ImportGroupsRequest,
+    ) -> CallResult<ImportReport> {
+        let content = Zeroizing::new(request.file);
+        self.service
+            .permissions()
+            .authorize_import(self.caller)
+            .await?;
+        let options = ReadOptions {
+            ignore: list("ignore", &request.ignore)?,
+            ignore_others: request.ignore_others,
+            ..ReadOptions::default()
+        };
+        let upload = Upload {
+            format: choice("format", &request.format)?,
+            encoding: encoding(&request.encoding)?,
+            ..self.upload(content, options, request.update).await?
+        };
+        let import = Import {
+            // Several lines may concern the same group, and `auto` numbers follow the file's order.
+            in_flight: 1,
+            ..self.importer(&upload, request.dry_run)
+        };
+        let parsed = upload.clone();
+        let parsed = self.frontend.threads.run_in_pool(move || parsed.groups());
+        let parsed = parsed.await.map_err(ServiceError::from)?;
+        let (lines, survey) =
+            parsed.map_err(|error| invalid("file", &Wording::PLAIN.apply(&error.message)))?;
+        let mut report = Recorder::new(Collector::new(survey, false), &import);
+        report.begin_groups();
+        let result = Box::pin(import.run_group_lines(lines, &mut report)).await;
+        let is_dry_run = import.client.is_dry_run();
+        self.at_current_revision(report.into_report().finish(result.err(), is_dry_run)?)
+    }
+
+    /// Takes the permit for an import. The result keeps it.
+    async fn upload(
+        self,
+        bytes: Zeroizing<Vec<u8>>,
+        options: ReadOptions,
+        update: bool,
+    ) -> Result<Upload, CallError> {
+        let Ok(permit) = Arc::clone(&self.frontend.imports).try_acquire_owned() else {
+            return Err(CallError::busy("this server is running too many imports"));
+        };
+        let objects = self.service.objects();
+        let schema = objects.fresh_schema(self.caller, ReadConsistency::Linearizable);
+        let schema = schema.await?;
+        Ok(Upload {
+            content: Bytes::from_owner(Content {
+                bytes,
+                _permit: permit,
+            }),
+            format: None,
+            encoding: None,
+            options,
+            update,
+            schema,
+            dump: None,
+        })
+    }
+
+    fn importer(self, upload: &Upload, dry_run: bool) -> Import {
+        // Each request of the import is authenticated anew, so a revocation stops it.
+        let mut caller = self.caller.clone().after_request();
+        caller.dry_run |= dry_run;
+        Import {
+            client: Call::new(self.frontend, &caller).client(),
+            schema: upload.schema.clone(),
+            in_flight: Upload::IN_FLIGHT,
+            update: upload.update,
+            creates_groups: true,
+            // The CLI stops at a denied line. The caller's role is known here, so a denial concerns
+            // only its line, such as that of an admin.
+            skips_denied: true,
+        }
     }
 }
 
@@ -129,34 +196,60 @@ async fn invite(client: &Client, accounts: &[AccountName], invited: &mut u64) ->
 }
 
 fn action(request: &ImportFileRequest) -> Result<Action, CallError> {
-    if request.sync.is_empty() {
-        let sync_options = [
-            ("approve", request.approve > 0),
-            ("adopt", request.adopt),
-            ("skip_inactive", request.skip_inactive),
-        ];
-        if let Some((field, _)) = sync_options.iter().find(|(_, is_set)| *is_set) {
-            return Err(invalid(field, "this option needs `sync`"));
-        }
-        return Ok(Action::Import {
-            rejects_seeds: false,
-        });
+    let syncs = !request.sync.is_empty();
+    let migrates = !request.migrate.is_empty();
+    let either = "`sync` or `migrate`";
+    let misplaced = [
+        (
+            "approve",
+            request.approve > 0 && !syncs && !migrates,
+            either,
+        ),
+        ("adopt", request.adopt && !syncs && !migrates, either),
+        ("skip_inactive", request.skip_inactive && !syncs, "`sync`"),
+        ("delete", request.delete && !migrates, "`migrate`"),
+        (
+            "replace_passwords",
+            request.replace_passwords && !migrates,
+            "`migrate`",
+        ),
+        (
+            "active_directory",
+            request.active_directory && !migrates,
+            "`migrate`",
+        ),
+    ];
+    if let Some((field, _, needed)) = misplaced.iter().find(|(_, is_misplaced, _)| *is_misplaced) {
+        return Err(invalid(field, &format!("this option needs {needed}")));
     }
-    let name = SourceSettings::check_name(&request.sync).map_err(|why| invalid("sync", why))?;
+    let name = |field, text| SourceSettings::check_name(text).map_err(|why| invalid(field, why));
+    let source = match (syncs, migrates) {
+        (false, false) => {
+            return Ok(Action::Import {
+                rejects_seeds: false,
+            });
+        }
+        (true, true) => return Err(invalid("migrate", "this option cannot be used with `sync`")),
+        (true, false) => Source::file(
+            &name("sync", request.sync.as_str())?,
+            request.adopt,
+            request.skip_inactive,
+        ),
+        (false, true) => Source {
+            id: name("migrate", request.migrate.as_str())?,
+            mode: Mode::Migration,
+            adopts: request.adopt,
+            skips_inactive: false,
+        },
+    };
     Ok(Action::Sync(SyncOptions {
-        source: Source::file(&name, request.adopt, request.skip_inactive),
+        source,
         approved: request.approve as usize,
         has_referrals: false,
     }))
 }
 
 fn read_options(request: &ImportFileRequest) -> Result<ReadOptions, CallError> {
-    let list = |field, values: &[String]| {
-        if values.len() > OPTIONS_MAX {
-            return Err(invalid(field, &format!("use at most {OPTIONS_MAX} values")));
-        }
-        Ok(values.to_vec())
-    };
     Ok(ReadOptions {
         preset: choice("preset", &request.preset)?,
         map: list("map", &request.map)?,
@@ -169,6 +262,18 @@ fn read_options(request: &ImportFileRequest) -> Result<ReadOptions, CallError> {
         username: non_empty(&request.username).map(str::to_owned),
         skip_without_username: request.skip_without_username,
     })
+}
+
+fn list(field: &str, values: &[String]) -> Result<Vec<String>, CallError> {
+    if values.len() > OPTIONS_MAX {
+        return Err(invalid(field, &format!("use at most {OPTIONS_MAX} values")));
+    }
+    Ok(values.to_vec())
+}
+
+fn encoding(name: &str) -> Result<Option<Encoding>, CallError> {
+    let encoding = non_empty(name).map(str::parse).transpose();
+    encoding.map_err(|why: String| invalid("encoding", &why))
 }
 
 /// Parses an option that has the same values as on the command line.

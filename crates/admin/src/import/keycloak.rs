@@ -187,7 +187,7 @@ impl<F: ExportFile> RealmMigration<F> {
             .finish(import, options.delete, options.approve.unwrap_or(0))
             .await?;
         // Disable or delete the users who are disabled in Keycloak or missing from the export. If
-        // the plan exceeds the deletion threshold without `--approve`, the run ends after this step.
+        // the plan exceeds the deletion threshold without approval, the run ends after this step.
         let outcome = plan.restrict(import, report).await?;
         if plan.needs_approval() {
             report.end_sync(outcome);
@@ -201,8 +201,8 @@ impl<F: ExportFile> RealmMigration<F> {
         memberships
             .leave(&migration, &plan, site.factor_group(), client)
             .await?;
-        // Update the groups, clients and providers only after `leave`: a group may gain access here,
-        // which its former members must not get.
+        // Update the groups, clients and providers only after `leave`: a group may gain access
+        // here, which its former members must not get.
         migration
             .execute(needs_mfa_group, client, &mut progress)
             .await?;
@@ -399,8 +399,8 @@ async fn add_attributes(
 }
 
 /// Returns the domains (relying party IDs) for which security keys and passkeys were
-/// registered. Each is `None` if it is unknown or is the issuer's domain. Security keys come first, and
-/// passkeys second. Fails if a kind is in use and its domain is unknown.
+/// registered. Each is `None` if it is unknown or is the issuer's domain. Security keys come
+/// first, and passkeys second. Fails if a kind is in use and its domain is unknown.
 fn other_passkey_hosts(
     options: &RealmOptions,
     export: &Export<impl ExportFile>,

@@ -10,15 +10,20 @@ use quorid_formats::{
     columns::{AccountField, ImportColumnRules},
     detect_format,
     encoding::Encoding,
-    lines::csv_columns,
+    entries::{ImportBlocksInMemory, LdifImportConverter},
+    ldap::RootDse,
+    lines::{csv_columns, read_entries},
     text::TextDecodingReader,
 };
 
-use super::file::{Input, Reader};
+use super::{
+    file::{Input, Reader},
+    group_file::{GroupLine, open_groups},
+};
 use crate::{Error, Result};
 
 /// Maximum number of records in an upload. A sync or a dry run keeps something for each.
-const RECORDS_MAX: usize = 1_000_000;
+pub(super) const RECORDS_MAX: usize = 1_000_000;
 /// The header of a CSV file names at least one of these fields.
 const IDENTIFYING_FIELDS: [&str; 7] = [
     "id",
@@ -47,6 +52,18 @@ pub struct Upload {
     pub update: bool,
     /// Schema of the directory.
     pub schema: Schema,
+    /// Set if the file stands for an LDAP server that is being migrated.
+    pub dump: Option<DumpOptions>,
+}
+
+/// Options for an LDIF file with all users and groups of an LDAP server.
+#[derive(Clone, Copy)]
+pub struct DumpOptions {
+    /// A server reports this itself, but a dump does not.
+    pub(super) is_active_directory: bool,
+    pub(super) replaces_passwords: bool,
+    /// Whether the users and group members that the dump does not have are deleted.
+    pub(super) deletes_others: bool,
 }
 
 /// Facts about a file, gathered before it is imported.
@@ -75,8 +92,11 @@ impl Upload {
             let why = "the file is LDIF, so the options for HR exports do not apply";
             return Err(Error::invalid(why));
         }
-        let mut reader = Reader::open(text, format, rules.clone())
-            .map_err(|why| self.header_error(&rules, why))?;
+        let mut reader = match self.dump {
+            Some(options) => open_dump(text, format, rules.clone(), options)?,
+            None => Reader::open(text, format, rules.clone())
+                .map_err(|why| self.header_error(&rules, why))?,
+        };
         let has_passwords = if format == AccountFileFormat::Csv {
             reader.header_fields().contains(&AccountField::Password)
         } else {
@@ -106,6 +126,33 @@ impl Upload {
         }
         survey.ignored = rules.ignored_others();
         Ok(survey)
+    }
+
+    /// Parses a file that has only groups, which can take seconds.
+    pub(super) fn groups(&self) -> Result<(Vec<GroupLine>, Survey)> {
+        let rules = self.rules()?;
+        let (text, format) = self.text()?;
+        let mut lines = Vec::new();
+        let mut count = 0;
+        for line in open_groups(text, format, rules.clone())? {
+            let line = line.map_err(|error| Error::input(error.to_string()))?;
+            count += 1;
+            if let Ok(group) = &line.content {
+                count += group.members.len() + group.member_groups.len();
+                count += group.attributes.values().map(Vec::len).sum::<usize>();
+            }
+            if count > RECORDS_MAX {
+                let why = "the file has more than a million groups, members and values; use \
+                           `quorid group import`";
+                return Err(Error::input(why));
+            }
+            lines.push(line);
+        }
+        let survey = Survey {
+            ignored: rules.ignored_others(),
+            ..Survey::default()
+        };
+        Ok((lines, survey))
     }
 
     /// Checks the options for the columns.
@@ -156,8 +203,50 @@ impl Upload {
 impl Input for Upload {
     fn read<T>(self, consume: impl FnOnce(Reader<'_>) -> Result<T>) -> Result<T> {
         let (text, format) = self.text()?;
-        consume(Reader::open(text, format, self.rules()?).map_err(Error::invalid)?)
+        let rules = self.rules()?;
+        consume(match self.dump {
+            Some(options) => open_dump(text, format, rules, options)?,
+            None => Reader::open(text, format, rules).map_err(Error::invalid)?,
+        })
     }
+}
+
+/// Reads the entries of a dump in the way that `quorid migrate ldap` reads those of a server.
+fn open_dump(
+    text: Text,
+    format: AccountFileFormat,
+    rules: ImportColumnRules<'_>,
+    options: DumpOptions,
+) -> Result<Reader<'_>> {
+    if format != AccountFileFormat::Ldif {
+        return Err(Error::invalid("only an LDIF file can be migrated"));
+    }
+    let root = RootDse {
+        is_active_directory: options.is_active_directory,
+        ..RootDse::default()
+    };
+    let converter = LdifImportConverter::new(rules, Box::<ImportBlocksInMemory>::default());
+    let mut entries = read_entries(text, converter.for_server(&root)).map_err(Error::invalid)?;
+    if options.replaces_passwords {
+        entries.replace_passwords();
+    }
+    if options.deletes_others {
+        entries.delete_others().map_err(|why| {
+            Error::input(format!(
+                "{why}, so Quorid cannot determine which users to delete"
+            ))
+        })?;
+    }
+    let reader = Reader::from_ldif(entries);
+    // The users who are missing from a truncated dump would look as if they had left.
+    if let Some((line, why)) = reader
+        .remainder
+        .as_ref()
+        .and_then(|remainder| remainder.warning)
+    {
+        return Err(Error::input(format!("line {line}: {why}")));
+    }
+    Ok(reader)
 }
 
 #[cfg(test)]
@@ -172,6 +261,7 @@ mod tests {
             options: ReadOptions::default(),
             update: false,
             schema: Schema::default(),
+            dump: None,
         };
         upload.survey()
     }

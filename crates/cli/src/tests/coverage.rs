@@ -7,15 +7,13 @@ use std::collections::BTreeSet;
 const TABLE: &str = include_str!("coverage.txt");
 
 /// Reasons why an action has no JSON route.
-const EXCEPTIONS: [&str; 8] = [
+const EXCEPTIONS: [&str; 7] = [
     // It works on the files or processes of the host on which it runs.
     "host",
     // It needs the CA key or the backup key, which a server must not have in the clear.
     "private-key",
     // It concerns one particular server, and the public URL leads to any of them.
     "one-server",
-    // It converts another product's data on the client, and no call does that yet.
-    "migration",
     // A user manages their own login or access.
     "self-service",
     // A file, a redirect, or a summary of what other pages show.

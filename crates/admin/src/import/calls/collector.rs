@@ -101,6 +101,7 @@ impl Collector {
             losses: self.totals.losses.into(),
             skipped: self.totals.skipped as u64,
             invited: self.invited,
+            deleted: self.totals.deleted,
             rejected_count: self.rejected.count,
             rejected: self.rejected.entries,
             left_out_count: self.left_out.count,
@@ -213,6 +214,13 @@ impl Report for Collector {
         if let Some(accounts) = &mut self.to_invite {
             accounts.push(AccountName::Login(username.to_owned()));
         }
+    }
+
+    fn deleted(&mut self, username: &str) -> Result {
+        self.totals.deleted += 1;
+        self.access_changes
+            .push(|| item("delete", username, Vec::new()));
+        Ok(())
     }
 
     fn loses(&mut self, username: &str, loss: &Loss) -> Result {

@@ -5,11 +5,12 @@ use quorid_formats::without_hashes;
 /// Maximum length of a message, in characters. An error travels in a header of gRPC.
 const CHARS_MAX: usize = 400;
 /// The flags that messages mention, each before those that it begins with.
-const FLAGS: [&str; 17] = [
+const FLAGS: [&str; 18] = [
     "active-status",
     "adopt",
     "approve",
     "date-format",
+    "delete",
     "dry-run",
     "encoding",
     "format",

@@ -1,17 +1,10 @@
 //! `quorid group import`: creates and updates groups from a file.
 
 use clap::Args;
-use quorid_admin::import::{
-    Import,
-    report::{GROUP, Recorder, Rejection, Report as _},
-};
-use quorid_formats::{
-    columns::ImportColumnRules,
-    entries::LdifGroup,
-    groups::{GroupFileColumns, GroupImportFileReader},
-};
+use quorid_admin::import::{Import, group_file::open_groups, report::Recorder};
+use quorid_formats::columns::ImportColumnRules;
 
-use super::{AccountFileFormat, FilePosition, report::ImportReporter, source};
+use super::{AccountFileFormat, report::ImportReporter, source};
 use crate::{
     commands::schema,
     shared::{
@@ -47,18 +40,8 @@ pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> 
     let rules = rules
         .map_err(CommandFailure::usage)?
         .ignoring_others(args.ignore_others);
-    let columns = GroupFileColumns(rules.clone());
-    let lines = match source.format {
-        AccountFileFormat::Csv => GroupImportFileReader::open_csv(source.input, &columns),
-        AccountFileFormat::Jsonl => GroupImportFileReader::open_json(source.input, columns),
-        AccountFileFormat::Ldif => {
-            let why =
-                "groups cannot be imported alone from LDIF: an LDIF file contains accounts too";
-            return Err(CommandFailure::usage(why).hint("quorid import"));
-        }
-    };
-    let lines = lines.or_failure(CommandFailure::usage, &origin.name)?;
-    // Read the whole file first, so that no group is imported if reading fails.
+    let lines = open_groups(source.input, source.format, rules.clone());
+    let lines = lines.map_err(|error| error.context(&origin.name))?;
     let lines: Vec<_> = lines
         .collect::<Result<_, _>>()
         .or_failure(CommandFailure::usage, &origin.name)?;
@@ -76,28 +59,6 @@ pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> 
     let mut report = Recorder::new(report, &import);
     report.only_groups = true;
     report.ignored = rules.ignored_others();
-    let mut groups = Vec::new();
-    for line in lines {
-        let position = FilePosition {
-            line: line.number,
-            bytes: line.bytes,
-        };
-        match line.content {
-            // The importer takes groups in their LDIF form. The LDIF-only fields stay empty,
-            // because `line` has the members by name.
-            Ok(line) => groups.push(LdifGroup {
-                sam_name: String::new(),
-                key: String::new(),
-                position,
-                line,
-                members: Vec::new(),
-            }),
-            Err(invalid) => {
-                let name = format!("{GROUP}{}", invalid.login_name);
-                report.rejected(position, Rejection::invalid(&name, invalid.message))?;
-            }
-        }
-    }
-    let result = import.run_groups(groups, &mut report).await;
+    let result = import.run_group_lines(lines, &mut report).await;
     report.into_report().finish(&origin.name, result.err())
 }

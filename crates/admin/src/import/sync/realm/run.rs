@@ -43,12 +43,14 @@ impl RealmPlan {
         // Too many users would lose access, so only those whom Keycloak has disabled are locked out
         // until an admin approves.
         if let Some(threshold_error) = self.plan.threshold_error.clone() {
+            let approval = Some(self.plan.losses.len());
             let failure = self
                 .plan
                 .run_terminations(import, threshold_error, report)
                 .await?;
             return Ok(Outcome {
                 failure: Some(failure),
+                approval,
                 ..Outcome::default()
             });
         }
@@ -67,7 +69,9 @@ impl RealmPlan {
         // A returning user with a role needs approval. This is checked last, because a restored
         // user has their groups, and so their roles, only now.
         let approval_error = self.plan.hold_back_privileged(&import.client).await?;
+        let approval = self.plan.losses.len() + self.plan.returning.len();
         Ok(Outcome {
+            approval: approval_error.is_some().then_some(approval),
             held_back: self.plan.writer.held_back.len(),
             failure: lockout_failure.or(withdrawal_failure).or(approval_error),
             ..Outcome::default()

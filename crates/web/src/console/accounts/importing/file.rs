@@ -53,6 +53,7 @@ impl UploadedImportFile {
             },
             update: false,
             schema: web.service.objects().schema(),
+            dump: None,
         }
     }
 
