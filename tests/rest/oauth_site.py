@@ -38,10 +38,12 @@ class Site:
         self._tls = ssl.create_default_context(cafile=cluster.authority)
 
     def request(self, token: str, method: str, path: str, document: object = None) -> Response:
-        """Sends JSON with a bearer token."""
+        """Sends JSON with a bearer token. A document of bytes is sent as a file."""
         headers = {"Authorization": f"Bearer {token}"}
         if document is None:
             return self._send(method, path, None, headers)
+        if isinstance(document, bytes):
+            return self._send(method, path, document, {**headers, "Content-Type": "application/octet-stream"})
         return self._send(method, path, json.dumps(document), {**headers, "Content-Type": "application/json"})
 
     def oauth(self, endpoint: str, **form: str) -> Response:
@@ -74,7 +76,7 @@ class Site:
         [key] = re.findall(r'data-copy="Key">([^<]*)', page.text)
         browser.submit(code=AuthenticatorApp(key).next_code())
 
-    def _send(self, method: str, path: str, body: str | None, headers: dict[str, str]) -> Response:
+    def _send(self, method: str, path: str, body: str | bytes | None, headers: dict[str, str]) -> Response:
         host = urlsplit(self.cluster.issuer).netloc
         with contextlib.closing(http.client.HTTPSConnection(host, timeout=TIMEOUT_S, context=self._tls)) as connection:
             connection.request(method, path, body, headers)

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from testkit import Cluster, Processes, environment, find_program
+from testkit import TOP, Cluster, Processes, environment, find_program
 from testkit.checks import expect, report
 
 # This group includes jsonschema.
@@ -261,6 +261,9 @@ def table(fixture: Fixture) -> list[Row]:
         Row(AUDITORS, "GET /export/groups"),
         Row(MANAGERS, "POST /imports?format=csv&invite=true", b"username,full_name,email\nnew,New,new@example.org\n"),
         Row(ADMINS, "POST /imports?format=csv&sync=hr", b"external_id,username,full_name\n1,new,New\n"),
+        Row(ADMINS, "POST /imports?migrate=ldap", b"dn: uid=new,dc=org\nobjectClass: person\nuid: new\ncn: New\n"),
+        Row(MANAGERS, "POST /imports/groups", b"group_name,members\nnew,ana\n"),
+        Row(ADMINS, "POST /imports/keycloak", (TOP / "samples/keycloak.json").read_bytes()),
         # Settings.
         Row(EVERYONE, "GET /settings"),
         Row(EVERYONE, "GET /settings/definitions"),

@@ -11,7 +11,9 @@ Only the URLs of Quorid and of the CI platform are replaced. Quorid is the progr
 
 from __future__ import annotations
 
+import base64
 import csv
+import hashlib
 import json
 import os
 import re
@@ -24,7 +26,7 @@ import tomllib
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from oauth_site import PASSWORD, Site, start_site
+from oauth_site import PASSWORD, Response, Site, start_site
 from workload_issuer import MAIN_BRANCH, WorkloadIssuer
 
 from testkit import TOP, Browser, wait_for
@@ -67,6 +69,10 @@ def main() -> None:
         apply_file(reader)
         import_and_export(reader)
         run_job(reader)
+        import_groups(reader)
+        migrate_realm(reader)
+        # Last, because it deletes all other users.
+        migrate_dump(reader)
         expect("every code block of the page was used", reader.unused_blocks(), [])
 
 
@@ -216,6 +222,89 @@ def run_job(reader: Reader) -> None:
     expect("its change is recorded as that of the app", change["actor_username"], "deploy")
 
 
+def import_groups(reader: Reader) -> None:
+    for created in (1, 0):
+        report = reader.post("/imports/groups", b"group_name,members\nguests,ben\n").body
+        expect("a group is imported once", (report["groups"]["created"], report["members_added"]), (created, created))
+    expect_rejected(reader, "/imports/groups", b"group_name,floor\nguests,3\n", "file")
+
+
+def migrate_realm(reader: Reader) -> None:
+    path = "/imports/keycloak"
+    file = (TOP / "samples/keycloak.json").read_bytes()
+    realm = json.loads(file)
+    secret = realm["clients"][0]["secret"]
+    cluster = reader.site.cluster
+
+    cluster.run("service", "create", "hr")
+    cluster.run("group", "create", "managers", "--set", "role=user_manager", "--member", "hr")
+    manager = cluster.run("token", "create", "hr").strip()
+    expect("a user manager cannot migrate", reader.site.request(manager, "POST", f"/api/v1{path}", file).status, 403)
+    expect_rejected(reader, path, file[:-10], "file")
+    expect_rejected(reader, f"{path}?realm=other", file, "realm")
+    expect_rejected(reader, f"{path}?map=phone", file, "map")
+    misplaced = reader.post(path, {**realm, "users": [{"credentials": secret}]})
+    expect("an error quotes no secret", (misplaced.status, secret in str(misplaced.body)), (400, False))
+
+    preview = reader.post(f"{path}?dry_run=true", file).body
+    created = {item["name"] for item in preview["plan"]["items"] if item["action"] == "create"}
+    expect("the dry run lists new objects", created, {"shop", "buyers", "kim", "lee"})
+    objects = {"service": "shop", "group": "buyers", "user": "kim"}
+    statuses = [cluster.attempt(kind, "show", name).returncode for kind, name in objects.items()]
+    expect("it creates nothing", statuses, [3, 3, 3])
+
+    (reader.folder / "realm.json").write_bytes(file)
+    [report] = reader.follow("migrate")
+    expect("the realm is migrated", (report["users"]["created"], report["rejected"], report["left_out"]), (2, [], []))
+    expect("the report has no secret", secret in str(report), False)
+    tokens = reader.site.log_in(Browser(cluster.authority), "kim", "shop", secret)
+    expect("the password and the client secret work", "id_token" in tokens, True)
+    [report] = reader.follow("migrate")
+    expect("a repeat changes nothing", (report["users"]["unchanged"], report["plan"]["items"]), (2, []))
+
+    expect_rejected(reader, f"{path}?delete=true", {**realm, "users": []}, "file")
+    report = reader.post(f"{path}?delete=true", {**realm, "users": realm["users"][:1]}).body
+    expect("a leaver is deleted", (report["deleted"], cluster.attempt("user", "show", "lee").returncode), (1, 3))
+
+
+def migrate_dump(reader: Reader) -> None:
+    def dump(username: str, password: str = PASSWORD) -> bytes:
+        digest = base64.b64encode(hashlib.sha1(password.encode() + b"salt").digest() + b"salt").decode()
+        return (
+            f"dn: uid={username},dc=example,dc=org\nobjectClass: inetOrgPerson\nuid: {username}\ncn: Max Roth\n"
+            f"entryUUID: 6f1d2c3b-4a59-4e68-9b77-000000000003\nuserPassword: {{SSHA}}{digest}\n"
+        ).encode()
+
+    def accepts(password: str) -> bool:
+        return reader.site.cluster.attempt("check-password", "mr", "--password-stdin", typed=password).returncode == 0
+
+    path = "/imports?migrate=ldap"
+    expect_rejected(reader, "/imports?delete=true", dump("max"), "delete")
+    expect_rejected(reader, f"{path}&sync=hr", dump("max"), "migrate")
+    expect_rejected(reader, path, b"username,full_name\nmax,Max\n", "file")
+    expect_rejected(reader, path, dump("max").rstrip(), "file")
+    expect_rejected(reader, f"{path}&delete=true", b"dn: dc=example,dc=org\nobjectClass: domain\n", "file")
+
+    expect("a dump is migrated", reader.post(path, dump("max")).body["users"]["created"], 1)
+    user_id = reader.get("/users/max")["id"]
+    changed = dump("mr", "five other words of a user")
+    reader.post(path, changed)
+    expect("a renamed entry keeps its account", reader.get("/users/mr")["id"], user_id)
+    expect("and its password", accepts(PASSWORD), True)
+    reader.post(f"{path}&replace_passwords=true", changed)
+    expect("unless passwords are replaced", accepts("five other words of a user"), True)
+
+    others = len(reader.get("/users")["users"]) - 1
+    for query, left in (("delete=true&dry_run=true", others + 1), ("delete=true", 1)):
+        deleted = reader.post(f"{path}&{query}", changed).body["deleted"]
+        expect(f"{query} reports all other users", (deleted, len(reader.get("/users")["users"])), (others, left))
+
+
+def expect_rejected(reader: Reader, path: str, file: object, field: str) -> None:
+    response = reader.post(path, file)
+    expect(f"invalid input for {path} names its field", (response.status, response.body.get("field")), (400, field))
+
+
 class Reader:
     """Follows the page in one terminal."""
 
@@ -257,6 +346,9 @@ class Reader:
         response = self.site.request(self._token, "GET", f"/api/v1{path}")
         assert response.status == 200, response
         return response.body
+
+    def post(self, path: str, document: object) -> Response:
+        return self.site.request(self._token, "POST", f"/api/v1{path}", document)
 
     def log_in(self) -> dict[str, Any]:
         """Logs Ana in to the wiki with a new browser."""

@@ -219,7 +219,7 @@ impl Report for Collector {
     fn deleted(&mut self, username: &str) -> Result {
         self.totals.deleted += 1;
         self.access_changes
-            .push(|| item("delete", username, Vec::new()));
+            .push(|| item(Action::Delete, username, Vec::new()));
         Ok(())
     }
 

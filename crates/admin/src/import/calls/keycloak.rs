@@ -15,7 +15,7 @@ use super::{Collector, Wording, invalid, list, non_empty};
 use crate::{
     Error, Result,
     call::{Call, CallResult},
-    document::{calls::item, difference::Difference},
+    reconcile::difference::Difference,
     import::{
         Survey,
         keycloak::{Export, ExportFile, Observer, RealmMigration, RealmOptions},
@@ -107,7 +107,7 @@ impl Observer for Plan {
     type Error = Error;
 
     fn done(&mut self, difference: &Difference) -> Result {
-        self.items.push(item(difference));
+        self.items.push(difference.into());
         Ok(())
     }
 
