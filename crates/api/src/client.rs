@@ -414,8 +414,7 @@ impl Client {
     pub async fn fresh_request_id(&self) -> Result<Uuid, Error> {
         if !self.session.is_fresh() {
             let plan = self.plan(CallTargetServers::Any, false);
-            self.call(&plan, GetClusterRequest {}, &mut FailedCallTries::default())
-                .await?;
+            self.call(&plan, GetClusterRequest {}).await?;
         }
         Ok(self.new_request_id())
     }
@@ -443,8 +442,7 @@ impl Client {
             Read::AtLeast(_) | Read::Session | Read::Stale => CallTargetServers::Any,
         };
         let plan = self.plan(target, false);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
+        self.call(&plan, request).await
     }
 
     /// Sends a change with the default time limits. See [`write_by_plan`](Self::write_by_plan).
@@ -470,7 +468,7 @@ impl Client {
         let mut trail = FailedCallTries::default();
         // A request id that the caller chose is never replaced.
         if !request.request_id().is_empty() {
-            return self.call(&plan, request, &mut trail).await;
+            return self.call_with_trail(&plan, request, &mut trail).await;
         }
 
         // Generate the request id, and retry once with another if the server rejects the revision
@@ -489,7 +487,7 @@ impl Client {
         };
         *request.request_id() = id.to_string();
         plan.deadline = plan.deadline.saturating_sub(begun.elapsed());
-        self.call(&plan, request, &mut trail).await
+        self.call_with_trail(&plan, request, &mut trail).await
     }
 
     /// Takes the place of a write in a dry run: validates the change, drafts it, or both.
@@ -546,9 +544,40 @@ impl Client {
         }
     }
 
-    /// Sends a request with retries, and records the failed tries in `trail`. Unlike
-    /// [`write`](Self::write), it neither generates a request id nor makes a dry run.
+    /// Sends a change that has no request id, because making it twice does no harm.
+    pub(crate) async fn write_without_id<R: RpcRequest>(
+        &self,
+        request: R,
+    ) -> Result<R::Answer, Error> {
+        let plan = self.plan(CallTargetServers::Leader, true);
+        self.call(&plan, request).await
+    }
+
+    /// Like [`write_without_id`](Self::write_without_id), for a change that may take seconds.
+    pub(crate) async fn long_write<R: RpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
+        let plan = self.long_call_plan(CallTargetServers::Leader, true);
+        self.call(&plan, request).await
+    }
+
+    /// Asks the leader for an answer that may take seconds, such as a report.
+    pub(crate) async fn long_read<R: RpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
+        let plan = self.long_call_plan(CallTargetServers::Leader, false);
+        self.call(&plan, request).await
+    }
+
+    /// Sends a request with retries. Unlike [`write`](Self::write), it neither generates a request
+    /// id nor makes a dry run.
     pub(crate) async fn call<R: RpcRequest>(
+        &self,
+        plan: &CallRoutingAndRetryPolicy,
+        request: R,
+    ) -> Result<R::Answer, Error> {
+        self.send(plan, &request, &mut FailedCallTries::default())
+            .await
+    }
+
+    /// Like [`call`](Self::call), but records the failed tries in `trail`.
+    pub(crate) async fn call_with_trail<R: RpcRequest>(
         &self,
         plan: &CallRoutingAndRetryPolicy,
         request: R,

@@ -43,8 +43,7 @@ impl Client {
         // Wait up to the whole deadline for the first view of the cluster. Further servers are
         // asked with a shorter time limit.
         let plan = self.plan(CallTargetServers::Any, false);
-        let mut trail = FailedCallTries::default();
-        let first_view = self.call(&plan, GetClusterRequest {}, &mut trail).await?;
+        let first_view = self.call(&plan, GetClusterRequest {}).await?;
         // `accept` updates the known members and leader, or returns false for a view of another
         // cluster. A server that has not joined a cluster yet lists no servers.
         let is_member = finder.accept(first_view.clone()) && !first_view.servers.is_empty();
@@ -107,8 +106,7 @@ impl Client {
             deadline: self.inner.attempt_timeout.min(self.deadline),
             ..self.plan(CallTargetServers::One(server.clone()), false)
         };
-        let mut trail = FailedCallTries::default();
-        let problem = match self.call(&plan, GetClusterRequest {}, &mut trail).await {
+        let problem = match self.call(&plan, GetClusterRequest {}).await {
             Ok(view) if view.servers.is_empty() => "it is not a member of a cluster yet".to_owned(),
             Ok(view) if self.inner.caller.finder.accept(view.clone()) => return Ok(view),
             Ok(_) => "it is a member of another cluster".to_owned(),
@@ -174,8 +172,7 @@ impl Client {
             min_revision,
         };
         let plan = self.long_call_plan(CallTargetServers::One(server), false);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
+        self.call(&plan, request).await
     }
 
     /// Lets the server at this address send a test email. The response says whether its SMTP server
@@ -191,8 +188,7 @@ impl Client {
             request_id: String::new(),
         };
         let plan = self.long_call_plan(CallTargetServers::One(server), false);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
+        self.call(&plan, request).await
     }
 
     /// Adds a server that was started with `--join` to the cluster. The server joins as a learner
@@ -267,7 +263,7 @@ impl Client {
             ..self.long_call_plan(CallTargetServers::Leader, true)
         };
         let mut trail = FailedCallTries::default();
-        let answer = self.call(&plan, request, &mut trail).await;
+        let answer = self.call_with_trail(&plan, request, &mut trail).await;
         if let Ok(view) = &answer {
             self.inner.caller.finder.accept(view.clone());
         }
@@ -335,11 +331,7 @@ impl Client {
         let request = RaiseLevelRequest {
             level: to.unwrap_or_default(),
         };
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        let answer = self
-            .call(&plan, request, &mut FailedCallTries::default())
-            .await?;
-        Ok(answer.level)
+        Ok(self.long_write(request).await?.level)
     }
 
     /// Changes the cluster membership, and returns the view after the change.
@@ -356,7 +348,7 @@ impl Client {
         let before = self.cluster().await?;
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
         let mut trail = FailedCallTries::default();
-        let answer = self.call(&plan, request, &mut trail).await;
+        let answer = self.call_with_trail(&plan, request, &mut trail).await;
         match answer {
             Ok(view) => {
                 self.inner.caller.finder.accept(view.clone());

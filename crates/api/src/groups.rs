@@ -221,13 +221,7 @@ impl Client {
         group: GroupName,
         read: Read,
     ) -> impl Stream<Item = Result<Member, Error>> + Send + use<> {
-        pages(self.clone(), move |client, token| {
-            let group = group.clone();
-            async move {
-                let page = client.list_members(&group, 0, &token, read).await?;
-                Ok((page.members, page.next_page_token))
-            }
-        })
+        self.members_among(&group, &[], read)
     }
 
     /// Creates a group without members and returns it with its id.

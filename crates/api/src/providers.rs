@@ -8,7 +8,6 @@ use crate::{
         ListProviderLinksRequest, ListProvidersRequest, Provider, ProviderLink, ProviderSettings,
         RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest,
     },
-    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {
@@ -34,9 +33,7 @@ impl Client {
         };
         // The server responds only after it has contacted the provider. A retry stores the same
         // settings, so it needs no request id.
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
+        self.long_write(request).await
     }
 
     /// Lets the leader fetch the documents of a provider. The inner error says why that has failed.
@@ -45,11 +42,7 @@ impl Client {
         let request = TestProviderRequest {
             name: name.to_owned(),
         };
-        let plan = self.long_call_plan(CallTargetServers::Leader, false);
-        let error = self
-            .call(&plan, request, &mut FailedCallTries::default())
-            .await?
-            .error;
+        let error = self.long_read(request).await?.error;
         Ok(if error.is_empty() { Ok(()) } else { Err(error) })
     }
 
@@ -77,10 +70,6 @@ impl Client {
             account: account.to_string(),
             provider_id: provider_id.to_owned(),
         };
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        Ok(self
-            .call(&plan, request, &mut FailedCallTries::default())
-            .await?
-            .links)
+        Ok(self.long_write(request).await?.links)
     }
 }

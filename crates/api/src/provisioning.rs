@@ -16,7 +16,6 @@ use crate::{
         PreviewDeliveriesRequest, Receipt, Receiver, TestReceiverRequest, TestReceiverResponse,
         TickOffRequest, control_receiver_request::Control,
     },
-    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {
@@ -66,9 +65,7 @@ impl Client {
             app: app.to_string(),
             protocol: protocol.to_owned(),
         };
-        let plan = self.long_call_plan(CallTargetServers::Leader, false);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
+        self.long_read(request).await
     }
 
     /// Streams what a target would get next. Only for admins.

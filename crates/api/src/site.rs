@@ -26,9 +26,7 @@ impl Client {
     /// Changes the settings for email or backups, and returns the new ones. Only for admins.
     pub async fn change_site(&self, change: ChangeSiteRequest) -> Result<SiteSettings, Error> {
         // The server tests the SMTP server or the bucket before it responds, which can take long.
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        let mut trail = FailedCallTries::default();
-        self.call(&plan, change, &mut trail).await
+        self.long_write(change).await
     }
 
     /// Returns the state of ACME, of the servers' certificates and of CA recovery. Only for admins.
@@ -50,9 +48,7 @@ impl Client {
         &self,
         change: ChangeCertificatesRequest,
     ) -> Result<CertificateStatus, Error> {
-        let plan = self.plan(CallTargetServers::Leader, true);
-        self.call(&plan, change, &mut FailedCallTries::default())
-            .await
+        self.write_without_id(change).await
     }
 
     /// Runs the checks of `quorid doctor`, even without a quorum. Only for admins.
@@ -60,7 +56,7 @@ impl Client {
         let mut tries = FailedCallTries::default();
         let plan = self.plan(CallTargetServers::Any, false);
         let checks = self
-            .call(&plan, RunChecksRequest {}, &mut tries)
+            .call_with_trail(&plan, RunChecksRequest {}, &mut tries)
             .await?
             .checks;
         let is_quorum_failure = |check: &Check| check.id == "quorum" && check.status == "failed";
@@ -73,7 +69,9 @@ impl Client {
             deadline: LEADER_WAIT,
             ..self.long_call_plan(CallTargetServers::Leader, false)
         };
-        let leader_response = self.call(&plan, RunChecksRequest {}, &mut tries).await;
+        let leader_response = self
+            .call_with_trail(&plan, RunChecksRequest {}, &mut tries)
+            .await;
         Ok(leader_response.map_or(checks, |response| response.checks))
     }
 }

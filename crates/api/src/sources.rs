@@ -11,7 +11,6 @@ use crate::{
         ListSourcesRequest, RecordFileSyncRequest, RemoveSourceRequest, SetSourceRequest, Source,
         SourceList, SourceRun, SyncSourceRequest,
     },
-    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 /// Interval at which [`Client::wait_for_sync`] asks for the result.
@@ -35,9 +34,7 @@ impl Client {
 
     /// Creates a source or replaces its settings, after the leader has tested them.
     pub async fn set_source(&self, request: SetSourceRequest) -> Result<SourceList, Error> {
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
+        self.long_write(request).await
     }
 
     /// Removes a source, if it exists. Its users, groups and holds stay.
@@ -45,19 +42,12 @@ impl Client {
         let request = RemoveSourceRequest {
             name: name.to_owned(),
         };
-        let plan = self.plan(CallTargetServers::Leader, true);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
-            .map(drop)
+        self.write_without_id(request).await.map(drop)
     }
 
     /// Asks the leader to sync an LDAP source, and returns the number of the request.
     pub async fn request_sync(&self, request: SyncSourceRequest) -> Result<u64, Error> {
-        let plan = self.plan(CallTargetServers::Leader, true);
-        Ok(self
-            .call(&plan, request, &mut FailedCallTries::default())
-            .await?
-            .request)
+        Ok(self.write_without_id(request).await?.request)
     }
 
     /// Waits for the result of a request, however long the sync takes and also across a failover.
@@ -88,9 +78,6 @@ impl Client {
             name: name.to_owned(),
             run: Some(run),
         };
-        let plan = self.plan(CallTargetServers::Leader, true);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
-            .map(drop)
+        self.write_without_id(request).await.map(drop)
     }
 }

@@ -13,10 +13,7 @@ use crate::{
         ListAccessRequest, ListAccessResponse, PreviewAccessRequest, ValidateRequest,
         validate_request::Request as Change,
     },
-    transport::{
-        retries::{CallTargetServers, FailedCallTries},
-        rpc::RpcRequest,
-    },
+    transport::rpc::RpcRequest,
 };
 
 /// Changes that a client has [collected](Client::drafting) instead of making them. Clones share
@@ -107,7 +104,7 @@ impl Client {
     /// change would.
     pub async fn preview_access(&self, draft: &Draft) -> Result<AccessEffects, Error> {
         let request = draft.lock().request.clone();
-        self.report(request).await
+        self.long_read(request).await
     }
 
     /// Fetches one page of a report in the form that [`pages`] expects: the whole response as the
@@ -117,19 +114,10 @@ impl Client {
         request: R,
         page: fn(&R::Answer) -> &Option<AccessPage>,
     ) -> Result<(Vec<R::Answer>, String), Error> {
-        let response = self.report(request).await?;
+        let response = self.long_read(request).await?;
         let next = page(&response)
             .as_ref()
             .map(|page| page.next_page_token.clone());
         Ok((vec![response], next.unwrap_or_default()))
-    }
-
-    /// Sends a request for a report. A report may take seconds, so one try may use the whole
-    /// deadline.
-    async fn report<R: RpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
-        let mut plan = self.plan(CallTargetServers::Leader, false);
-        plan.attempt_timeout = plan.deadline;
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
     }
 }

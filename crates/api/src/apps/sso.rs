@@ -5,7 +5,6 @@ use crate::{
     proto::{
         ChangeSsoRequest, ClaimsPreview, GetSsoRequest, PreviewClaimsRequest, SsoConfiguration,
     },
-    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {
@@ -19,9 +18,7 @@ impl Client {
     /// admins.
     pub async fn change_sso(&self, change: ChangeSsoRequest) -> Result<SsoConfiguration, Error> {
         // The server may have to generate a signing key, which can take seconds.
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        let mut trail = FailedCallTries::default();
-        self.call(&plan, change, &mut trail).await
+        self.long_write(change).await
     }
 
     /// Returns the claims that an account would get from an app, or why it would get no tokens.

@@ -9,7 +9,6 @@ use crate::{
         ImportClientSecretRequest, ImportCredentialsRequest, ImportedCredentials,
         import_credentials_request::Person,
     },
-    transport::retries::{CallTargetServers, FailedCallTries},
 };
 
 impl Client {
@@ -69,8 +68,6 @@ impl Client {
         &self,
         request: ImportClientSecretRequest,
     ) -> Result<(), Error> {
-        let plan = self.plan(CallTargetServers::Leader, true);
-        self.call(&plan, request, &mut FailedCallTries::default())
-            .await
+        self.write_without_id(request).await
     }
 }

@@ -81,7 +81,7 @@ impl Client {
                 min_revision,
                 with_cluster_secret,
             };
-            match self.call(&plan, request, &mut trail).await {
+            match self.call_with_trail(&plan, request, &mut trail).await {
                 Ok(parts) => {
                     let part_timeout = self.deadline.max(self.inner.attempt_timeout);
                     return Ok(Backup {
