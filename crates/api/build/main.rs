@@ -32,6 +32,7 @@ const PRINTED: &[&str] = &[
     "SsoSigningKey",
     "StoredBackup",
     "TokenChange",
+    "TokenCreator",
 ];
 
 /// Fields of the `PRINTED` messages that need `serde` options, as (field, options).

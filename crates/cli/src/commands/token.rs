@@ -4,7 +4,10 @@ use std::{process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
 use futures_util::{TryStreamExt as _, stream};
-use quorid_api::{NewToken, Token, TokenName, proto::Session};
+use quorid_api::{
+    NewToken, Token, TokenName,
+    proto::{Session, TokenCreator},
+};
 use quorid_directory::PresentedToken;
 use quorid_lab::table::TextColumn;
 use serde::Serialize;
@@ -12,7 +15,7 @@ use serde::Serialize;
 use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
-    creator::{self, CreatorRecord},
+    creator,
     errors::CommandResult,
     options::{ConnectionOptions, value_name},
     record::{day, if_empty, time},
@@ -158,7 +161,7 @@ pub(crate) const COLUMNS: &[TextColumn<TokenRecord>] = &[
         token
             .creator
             .as_ref()
-            .map_or("-".to_owned(), ToString::to_string)
+            .map_or("-".to_owned(), creator::describe)
     }),
 ];
 
@@ -249,7 +252,7 @@ pub(crate) struct TokenRecord {
     expire_time: String,
     /// Day on which the access token was last used. Empty if it was never used.
     last_use_day: String,
-    creator: Option<CreatorRecord>,
+    creator: Option<TokenCreator>,
 }
 
 /// JSON output for a new access token: its text, its properties, and the revision of the directory
@@ -273,7 +276,7 @@ impl From<Token> for TokenRecord {
             create_actor: token.create_actor,
             expire_time: time(token.expire_time),
             last_use_day: time(token.last_use_day),
-            creator: token.creator.map(CreatorRecord::from),
+            creator: token.creator,
         }
     }
 }

@@ -1,42 +1,20 @@
 //! Which credential created an API token or a client secret.
 
-use std::{fmt, future::ready};
+use std::future::ready;
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{Code, Error as ApiError, Read, Token, TokenName, proto::TokenCreator};
-use serde::Serialize;
 
 use super::{context::Context, terminal::escape};
 
-/// The credential that created a token, with the same names as in the API.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct CreatorRecord {
-    kind: String,
-    id: String,
-    app_id: String,
-    origin_id: String,
-}
-
-impl From<TokenCreator> for CreatorRecord {
-    fn from(creator: TokenCreator) -> Self {
-        Self {
-            kind: creator.kind,
-            id: creator.id,
-            app_id: creator.app_id,
-            origin_id: creator.origin_id,
-        }
-    }
-}
-
-impl fmt::Display for CreatorRecord {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let id = &self.id;
-        match self.kind.as_str() {
-            "password" => write!(f, "password of {id}"),
-            "api_token" => write!(f, "API token {id}"),
-            "access_token" => write!(f, "access token {id} of app {}", self.app_id),
-            kind => write!(f, "{kind} {id}"),
-        }
+/// Describes the credential that created a token.
+pub(crate) fn describe(creator: &TokenCreator) -> String {
+    let id = &creator.id;
+    match creator.kind.as_str() {
+        "password" => format!("password of {id}"),
+        "api_token" => format!("API token {id}"),
+        "access_token" => format!("access token {id} of app {}", creator.app_id),
+        kind => format!("{kind} {id}"),
     }
 }
 

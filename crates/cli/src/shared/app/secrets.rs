@@ -1,12 +1,12 @@
 //! The client secrets of an app, without their text.
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountName, Read, Token};
+use quorid_api::{Account, AccountName, Read, Token, proto::TokenCreator};
 use serde::Serialize;
 
 use crate::shared::{
     context::Context,
-    creator::CreatorRecord,
+    creator,
     errors::CommandResult,
     record::{day, prefixed, time, with_remark},
 };
@@ -21,7 +21,7 @@ pub(crate) struct SecretRecord {
     expire_time: String,
     /// Day on which the client secret was last used. Empty if it was never used.
     last_use_day: String,
-    creator: Option<CreatorRecord>,
+    creator: Option<TokenCreator>,
 }
 
 impl From<Token> for SecretRecord {
@@ -32,7 +32,7 @@ impl From<Token> for SecretRecord {
             create_time: time(token.create_time),
             expire_time: time(token.expire_time),
             last_use_day: time(token.last_use_day),
-            creator: token.creator.map(CreatorRecord::from),
+            creator: token.creator,
         }
     }
 }
@@ -47,11 +47,8 @@ impl SecretRecord {
             time => format!("last used {}", day(time)),
         };
         let created = day(&self.create_time);
-        let creator = self
-            .creator
-            .as_ref()
-            .map(|creator| format!(" by {creator}"));
-        let creator = creator.unwrap_or_default();
+        let creator = self.creator.as_ref().map(creator::describe);
+        let creator = prefixed(" by ", &creator.unwrap_or_default());
         format!("{name}, created {created}{creator}{expires}, {used}")
     }
 }
