@@ -11,7 +11,7 @@ use quorid_directory::{
     access::{self, Admission, OpenTo, Refusal, STRONGEST_LOGIN, Target},
     app::uses_saml,
     client::{Flow, is_agent, needs_pkce, primary_id},
-    is_api, token_lifetime_ms,
+    token_lifetime_ms,
 };
 use quorid_oidc::{AuthorizationRequest, ChosenApi, JwtSigningAlgorithm, OidcAppRegistration};
 use quorid_state::ReadView;
@@ -49,12 +49,6 @@ pub struct SsoApp {
 }
 
 impl SsoApp {
-    /// Whether the service is the audience of access tokens.
-    #[must_use]
-    pub fn is_api(&self) -> bool {
-        is_api(&self.account)
-    }
-
     /// The entity id of an app that uses SAML. Such an app is not an OAuth client.
     #[must_use]
     pub fn saml_entity(&self) -> Option<&str> {
