@@ -33,8 +33,8 @@ pub(crate) use self::{
     deleted::{deleted_object, reserved_name, restored},
     factors::{factor_list, factor_reset},
     groups::{
-        group, group_change, group_name, member, members, new_group, object_name, source_members,
-        timed_members,
+        group, group_change, group_name, member, members, new_group, object_name, reason,
+        source_members, timed_members,
     },
     pages::page_size,
     schema::{attribute_row, definition},

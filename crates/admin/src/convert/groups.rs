@@ -101,10 +101,7 @@ pub(crate) fn timed_members(
             "specify either `seconds` or `permanent`".to_owned(),
         ));
     }
-    let reason = parse_reason(&request.reason).map_err(|why| RequestError::Argument {
-        field: "reason",
-        why,
-    })?;
+    let reason = reason(&request.reason)?;
     Ok(TimedMembers {
         group: group_name(&request.name)?,
         expected_version: expected_version(&request.etag)?,
@@ -112,6 +109,14 @@ pub(crate) fn timed_members(
         duration_ms: (!request.permanent).then(|| u64::from(request.seconds) * 1_000),
         expires: None,
         reason,
+    })
+}
+
+/// Parses the reason that a request gives for a membership.
+pub(crate) fn reason(text: &str) -> Result<String, RequestError> {
+    parse_reason(text).map_err(|why| RequestError::Argument {
+        field: "reason",
+        why,
     })
 }
 

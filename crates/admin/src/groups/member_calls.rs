@@ -9,7 +9,7 @@ use quorid_api::{
         RemoveMemberRequest,
     },
 };
-use quorid_directory::{GroupMemberEdits, ObjectKind, ObjectSelector, TimedMembers, parse_reason};
+use quorid_directory::{GroupMemberEdits, ObjectKind, ObjectSelector, TimedMembers};
 use quorid_service::{ChangeRequest, ReadConsistency};
 
 use super::resource_calls::message;
@@ -52,10 +52,7 @@ impl Call<'_> {
                 members,
                 duration_ms: request.duration.map(duration_ms).transpose()?,
                 expires: expires.transpose()?,
-                reason: parse_reason(&request.reason).map_err(|why| RequestError::Argument {
-                    field: "reason",
-                    why,
-                })?,
+                reason: convert::reason(&request.reason)?,
             };
             let groups = self.service.groups();
             groups.add_timed_members(self.caller, timed, id).await?

@@ -4,13 +4,11 @@ use quorid_api::proto::{
     AnswerRequestRequest, ListMembershipRequestsRequest, ListMembershipRequestsResponse,
     MembershipRequest, RequestMembershipRequest, WithdrawRequestRequest,
 };
-use quorid_directory::parse_reason;
 use quorid_service::delegation::ShownRequest;
 
 use crate::{
     call::{Call, CallResult},
     convert,
-    status::RequestError,
 };
 
 const LISTED_MAX: usize = 1_000;
@@ -22,10 +20,7 @@ impl Call<'_> {
     ) -> CallResult<()> {
         let group = convert::group_name(&request.name)?;
         let id = convert::request_id(&request.request_id)?;
-        let reason = parse_reason(&request.reason).map_err(|why| RequestError::Argument {
-            field: "reason",
-            why,
-        })?;
+        let reason = convert::reason(&request.reason)?;
         Ok(self
             .service
             .delegation()
