@@ -9,8 +9,7 @@ use quorid_service::{AccountCursor, ListPage, LoginCredentials, VisibleObject};
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::pages,
+    convert::{self, pages},
     status::RequestError,
 };
 
@@ -21,9 +20,8 @@ impl Call<'_> {
     ) -> CallResult<proto::Account> {
         let account = convert::account_name(&request.name)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let found = service
-            .objects()
+        let objects = self.service.objects();
+        let found = objects
             .get(self.caller, &account, request.with_groups, consistency)
             .await?;
         Ok(found.map(|found| proto::Account {
@@ -178,9 +176,8 @@ impl Call<'_> {
         };
         let password = convert::required_password(&mut request.password)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let verified = service
-            .passwords()
+        let passwords = self.service.passwords();
+        let verified = passwords
             .check_password(self.caller, &account, password, consistency)
             .await?;
         Ok(verified.map(|shown| convert::account(&shown)))

@@ -18,8 +18,7 @@ use quorid_service::{
 use crate::{
     Error, ErrorKind,
     call::{Call, CallResult},
-    convert,
-    convert::{pages, timestamp},
+    convert::{self, pages, timestamp},
     status::{CallError, RequestError},
 };
 

@@ -24,8 +24,7 @@ use quorid_service::{
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::{pages, timestamp},
+    convert::{self, pages, timestamp},
     status::RequestError,
 };
 

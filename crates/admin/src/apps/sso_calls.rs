@@ -20,10 +20,8 @@ impl Call<'_> {
         request: ChangeSsoRequest,
     ) -> CallResult<SsoConfiguration> {
         let change = convert::sso_change(request)?;
-        let service = self.service;
-        let changed = service
-            .sso()
-            .configure(self.caller, change, &self.frontend.threads);
+        let sso = self.service.sso();
+        let changed = sso.configure(self.caller, change, &self.frontend.threads);
         Ok(changed
             .await?
             .map(|sso| convert::sso_configuration(sso, self.frontend)))

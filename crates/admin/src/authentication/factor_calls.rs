@@ -18,8 +18,8 @@ impl Call<'_> {
     ) -> CallResult<ListFactorsResponse> {
         let account = convert::account_name(&request.account)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let listed = service.factors().list(self.caller, &account, consistency);
+        let factors = self.service.factors();
+        let listed = factors.list(self.caller, &account, consistency);
         Ok(listed
             .await?
             .map(|listed| convert::factor_list(listed, self.frontend.issuer().as_deref())))

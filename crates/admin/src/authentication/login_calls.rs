@@ -8,8 +8,7 @@ use quorid_service::{LoginCounts, LoginEntry, LoginFailure};
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::{pages, timestamp},
+    convert::{self, pages, timestamp},
 };
 
 impl Call<'_> {

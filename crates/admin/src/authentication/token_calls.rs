@@ -8,8 +8,7 @@ use quorid_service::TokenWithUsername;
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::pages,
+    convert::{self, pages},
 };
 
 impl Call<'_> {
@@ -67,8 +66,8 @@ impl Call<'_> {
             "" => None,
             name => Some(convert::account_name(name)?),
         };
-        let service = self.service;
-        let page = service.tokens().list(
+        let tokens = self.service.tokens();
+        let page = tokens.list(
             self.caller,
             purpose,
             account.as_ref(),

@@ -71,9 +71,8 @@ impl Call<'_> {
 
     pub(crate) async fn get_server(self, request: GetServerRequest) -> CallResult<ServerStatus> {
         let min_revision = Revision(request.min_revision);
-        let service = self.service;
-        let report = service
-            .cluster()
+        let cluster = self.service.cluster();
+        let report = cluster
             .report(self.caller, request.digest, min_revision)
             .await?;
         let value = self.frontend.status(report);

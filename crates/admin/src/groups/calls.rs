@@ -9,8 +9,7 @@ use quorid_service::{ChangeRequest, DeleteRequest};
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::pages,
+    convert::{self, pages},
 };
 
 impl Call<'_> {
@@ -21,11 +20,8 @@ impl Call<'_> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::GROUPS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let page = service
-            .groups()
-            .list(self.caller, after, size, consistency)
-            .await?;
+        let groups = self.service.groups();
+        let page = groups.list(self.caller, after, size, consistency).await?;
         Ok(page.map(|page| ListGroupsResponse {
             groups: page.items.iter().map(convert::group).collect(),
             next_page_token: pages::GROUPS.token(page.next),
@@ -42,10 +38,8 @@ impl Call<'_> {
         let only = only.collect::<Result<Vec<_>, _>>()?;
         let after = pages::MEMBERS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let page = service
-            .groups()
-            .members(self.caller, &group, &only, after, size, consistency);
+        let groups = self.service.groups();
+        let page = groups.members(self.caller, &group, &only, after, size, consistency);
         Ok(page.await?.map(|page| ListMembersResponse {
             members: page.items.iter().map(convert::member).collect(),
             next_page_token: pages::MEMBERS.token(page.next),
@@ -55,9 +49,8 @@ impl Call<'_> {
     pub(crate) async fn get_group(self, request: GetGroupRequest) -> CallResult<proto::Group> {
         let group = convert::group_name(&request.name)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let found = service
-            .objects()
+        let objects = self.service.objects();
+        let found = objects
             .get(self.caller, &group, request.with_groups, consistency)
             .await?;
         Ok(found.map(|found| proto::Group {

@@ -10,8 +10,7 @@ use quorid_service::VisibleObject;
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::{pages, timestamp},
+    convert::{self, pages, timestamp},
     model::{
         patch::{Mask, Patch},
         resource,

@@ -17,8 +17,7 @@ use tonic::{Request, Response, Status};
 
 use crate::{
     call::{Call, CallResult, ResponseStream, caller},
-    convert,
-    convert::pages,
+    convert::{self, pages},
     status,
 };
 
@@ -53,9 +52,8 @@ impl Call<'_> {
         let size = convert::page_size(request.page_size)?;
         let consistency = convert::consistency(request.read)?;
         let since = Revision(request.since_revision);
-        let service = self.service;
-        let page = service
-            .history()
+        let history = self.service.history();
+        let page = history
             .changes(self.caller, since, size, consistency)
             .await?;
         Ok(page.map(|page| ListChangesResponse {
@@ -83,14 +81,12 @@ impl Call<'_> {
         let size = convert::page_size(request.page_size)?;
         let from = pages::HISTORY.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
+        let history = self.service.history();
         let limits = ChangePageLimits {
             changes: size,
             member_names: usize::MAX,
         };
-        let page = service
-            .history()
-            .of_object(self.caller, &object, from, limits, consistency);
+        let page = history.of_object(self.caller, &object, from, limits, consistency);
         Ok(page.await?.map(|page| ListHistoryResponse {
             changes: page.changes.iter().map(convert::change).collect(),
             next_page_token: pages::HISTORY.token(page.next),

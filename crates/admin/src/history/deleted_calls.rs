@@ -8,8 +8,7 @@ use quorid_api::proto::{
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::pages,
+    convert::{self, pages},
 };
 
 impl Call<'_> {
@@ -20,9 +19,8 @@ impl Call<'_> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::DELETED.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let page = service
-            .history()
+        let history = self.service.history();
+        let page = history
             .deleted(self.caller, after, size, consistency)
             .await?;
         Ok(page.map(|page| ListDeletedResponse {
@@ -75,10 +73,8 @@ impl Call<'_> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::RESERVED_NAMES.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
-        let service = self.service;
-        let page = service
-            .history()
-            .reserved_names(self.caller, after, size, consistency);
+        let history = self.service.history();
+        let page = history.reserved_names(self.caller, after, size, consistency);
         Ok(page.await?.map(|page| ListReservedNamesResponse {
             names: page.items.iter().map(convert::reserved_name).collect(),
             next_page_token: pages::RESERVED_NAMES.token(page.next),

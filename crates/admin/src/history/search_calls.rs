@@ -8,8 +8,7 @@ use quorid_service::{ChangeCategory, ChangeFilter, ChangePageLimits, ChangeSearc
 
 use crate::{
     call::{Call, CallResult},
-    convert,
-    convert::pages,
+    convert::{self, pages},
     status::RequestError,
 };
 
