@@ -110,7 +110,7 @@ pub(crate) const HISTORY: PageTokenFormat<ObjectHistoryCursor> = PageTokenFormat
 
 /// The position in a search of the history is the newest revision that is left to examine.
 pub(crate) const CHANGES: PageTokenFormat<Revision> = PageTokenFormat {
-    list: 20,
+    list: 22,
     encode: |until| until.0.to_be_bytes().to_vec(),
     decode: |until| Some(Revision(u64::from_be_bytes(until.try_into().ok()?))),
 };
