@@ -6,7 +6,7 @@
 use std::{collections::HashMap, pin::pin};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{AccountName, Attribute, AttributeEdit};
+use quorid_api::{AccountName, Attribute};
 use quorid_directory::{Schema, UniqueValueKey};
 use quorid_formats::{
     FilePosition,
@@ -23,7 +23,7 @@ use crate::{
     Result,
     model::{
         names::has_attribute,
-        requests::{account_update, first_account_where},
+        requests::{account_update, first_account_where, replace_or_clear},
     },
 };
 
@@ -201,7 +201,7 @@ impl DeferredReferences {
                 if let Some(object) = &mut self.unreported {
                     object.add_field(&name);
                 }
-                edits.push(AttributeEdit::replace(&name, valid_values));
+                edits.push(replace_or_clear(&name, valid_values));
             }
         }
         // A dry run cannot validate a change that needs accounts which it has not created.

@@ -53,4 +53,10 @@ async fn preset_imports_usernames_dates_and_managers() {
     assert_eq!(directory.lookup("ben")["real_name"], "Benjamin Okri");
     let zoe = &directory.lookup("zoe")["attributes"];
     assert_eq!(zoe["mail"], json!(["zoe.lima@example.org"]));
+
+    // A sync removes the old manager even if the new one is unknown.
+    let text = "Employee #,First Name,supervisorId\n101,Zoë,\n102,Ben,999\n103,Cy,\n";
+    let (_, _, stderr) = import(text, &["--sync", "hr"]);
+    let ben = &directory.lookup("ben")["attributes"];
+    assert!(ben["manager"].is_null(), "{ben} {stderr}");
 }
