@@ -75,7 +75,7 @@ pub(crate) async fn admit_transfer<'a>(
     } else if path == REALM_METHOD {
         let what = "migrating a realm";
         let check = service.permissions().authorize_admin(caller, what);
-        (Box::pin(check).await.map(drop), &frontend.uploads)
+        (Box::pin(check).await, &frontend.uploads)
     } else if APPLY_METHODS.contains(&path) {
         let what = "applying a configuration";
         let check = service.permissions().authorize_admin(caller, what);
