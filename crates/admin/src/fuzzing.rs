@@ -334,6 +334,7 @@ fn reads_of_accounts() -> [Vec<u8>; 4] {
     };
     let list = ListAccountsRequest {
         kinds: 1,
+        with_last_login: false,
         page_size: 100,
         page_token: pages::ACCOUNTS.token(Some(quorid_service::AccountCursor {
             after: ID.parse().expect("an id"),

@@ -272,6 +272,7 @@ impl Client {
             page_size: page_size.try_into().unwrap_or(i32::MAX),
             page_token: page_token.to_owned(),
             read: Some(self.read_options(read)),
+            with_last_login: false,
         };
         self.read(read, request).await
     }

@@ -5,7 +5,7 @@ use quorid_api::proto::{
     ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest,
 };
 use quorid_directory::{InvalidSearchFilter, ObjectKind, ObjectSelector};
-use quorid_service::{AccountCursor, ListPage, LoginCredentials, VisibleObject};
+use quorid_service::{AccountCursor, ListPage, LoginCredentials, ReadConsistency, VisibleObject};
 
 use crate::{
     call::{Call, CallResult},
@@ -74,11 +74,21 @@ impl Call<'_> {
             request.page_size,
             &request.page_token,
             request.read,
-            convert::account,
+            |shown| (shown.object.id, convert::account(shown)),
         );
-        Ok(page.await?.map(|page| ListAccountsResponse {
-            accounts: page.items,
+        let mut page = page.await?;
+        if request.with_last_login {
+            // This server has already waited for the requested consistency.
+            let objects = self.service.objects();
+            let reader = objects.reader(self.caller, ReadConsistency::Stale).await?;
+            for (id, account) in &mut page.value.items {
+                account.last_login_day = reader.last_login(id)?.map(convert::timestamp);
+            }
+        }
+        Ok(page.map(|page| ListAccountsResponse {
+            accounts: page.items.into_iter().map(|(_, account)| account).collect(),
             next_page_token: pages::ACCOUNTS.token(page.next),
+            has_last_logins: request.with_last_login,
         }))
     }
 

@@ -363,6 +363,7 @@ impl proto::accounts_server::Accounts for FakeServer {
             } else {
                 String::new()
             },
+            has_last_logins: false,
         };
         self.handle("list_accounts", &request, "", asked.read, answer)
             .await

@@ -2,7 +2,9 @@
 //! writes, and tests of credentials.
 
 use futures_util::TryStreamExt;
-use quorid_api::{AccountName, Credentials, Error, NewAccount, Read, Reason, proto::Consistency};
+use quorid_api::{
+    AccountKinds, AccountName, Credentials, Error, NewAccount, Read, Reason, proto::Consistency,
+};
 use tonic::Code;
 use uuid::Uuid;
 
@@ -126,6 +128,19 @@ async fn all_accounts_are_read_page_by_page() {
         panic!("{refused:?}");
     };
     assert_eq!(refused.reason, Reason::LoginNeeded);
+}
+
+#[tokio::test(start_paused = true)]
+async fn last_logins_are_read_one_by_one_if_the_server_does_not_list_them() {
+    let fake = FakeCluster::start();
+    let client = fake.client([1]);
+
+    let accounts = client.accounts_with_last_login(AccountKinds::Persons, Read::Session);
+    let accounts: Vec<_> = accounts.try_collect().await.unwrap();
+
+    let calls = fake.calls();
+    let lookups = calls.iter().filter(|call| call.call == "get_account");
+    assert_eq!((accounts.len(), lookups.count()), (6, 6));
 }
 
 #[tokio::test(start_paused = true)]

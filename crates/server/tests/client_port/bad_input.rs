@@ -122,6 +122,7 @@ async fn bad_pages_are_refused() {
     let mut client = accounts(&server.connect_without_certificate().await);
     let list = |page_size, page_token: &str| ListAccountsRequest {
         kinds: 0,
+        with_last_login: false,
         page_size,
         page_token: page_token.to_owned(),
         read: None,

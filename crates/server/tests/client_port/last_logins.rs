@@ -80,5 +80,17 @@ async fn logins_at_a_follower_are_stored_and_shown_to_staff_and_to_the_account_i
             is_shown,
             "{login}"
         );
+        let list = ListAccountsRequest {
+            filter: "login_name=otto".to_owned(),
+            with_last_login: true,
+            ..ListAccountsRequest::default()
+        };
+        let list = accounts(&channel)
+            .list_accounts(with_login(login, list))
+            .await;
+        let list = list.expect("listed").into_inner();
+        assert!(list.has_last_logins);
+        let is_listed = list.accounts[0].last_login_day.is_some();
+        assert_eq!(is_listed, is_shown, "{login}");
     }
 }
