@@ -10,7 +10,7 @@ mod report;
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
-use quorid_api::{Attribute, Client, Read};
+use quorid_api::{AccountKinds, Attribute, Client, Read};
 use quorid_formats::{csv_line, is_read_only_attribute};
 use quorid_runtime::terminal::escape_json;
 use serde::Serialize;
@@ -25,9 +25,6 @@ use crate::{Error, ErrorKind, Result, model::schema};
 
 /// Base DN of an LDIF export that names none.
 pub const DEFAULT_BASE: &str = "dc=example,dc=org";
-
-/// Number of accounts whose last logins are requested at once.
-const IN_FLIGHT: usize = 64;
 
 /// An account as a line of JSON.
 #[derive(Serialize)]
@@ -68,18 +65,23 @@ pub async fn accounts<S: Sink>(
 ) -> Result<u64, S::Error> {
     // An outdated schema could lack a column.
     let schema = &schema::read(client, if is_csv { Read::Linearizable } else { read }).await?;
+    let mut accounts = if with.contains(&Extra::LastLogin) {
+        let all = AccountKinds::Unspecified;
+        client.accounts_with_last_login(all, read).boxed()
+    } else {
+        client.accounts(read).boxed()
+    };
     let extras = &Extras::read(with, is_csv, schema, read, client, sink).await?;
-    let accounts = client
-        .accounts(read)
-        .map_ok(|account| async move { Ok((extras.cells(&account).await?, account)) });
-    let mut accounts = accounts.try_buffered(IN_FLIGHT).boxed();
     let mut count = 0;
     if is_csv {
         let mut columns = Record::columns(schema);
         columns.extend(extras.columns());
         sink.add(&csv_line(&columns))?;
     }
-    while let Some((cells, mut account)) = accounts.try_next().await? {
+    while let Some(mut account) = accounts.try_next().await? {
+        let cells = extras.cells(&account);
+        // The cell has the last login, so a line of JSON must not repeat it.
+        account.last_login_day = None;
         let is_exported = |attribute: &Attribute| !is_read_only_attribute(schema, &attribute.name);
         account.attributes.retain(is_exported);
         let record = Record::from(account);

@@ -5,9 +5,9 @@ use std::{
     pin::pin,
 };
 
-use futures_util::StreamExt as _;
-use quorid_api::{Account, AccountName, Client, Error as ApiError, Read, Reason};
-use quorid_directory::{ObjectKind, POSIX_NUMBER, Schema, SchemaAttribute};
+use futures_util::TryStreamExt as _;
+use quorid_api::{Account, AccountKinds, AccountName, Client, Error as ApiError, Read, Reason};
+use quorid_directory::{AttributeSyntax, ObjectKind, POSIX_NUMBER, Schema, SchemaAttribute};
 use quorid_formats::{
     SERVICE,
     groups::ParsedGroup,
@@ -16,7 +16,10 @@ use quorid_formats::{
 };
 use quorid_ldap::LdapTreeLayout;
 
-use super::{Counts, Sink, groups::with_members};
+use super::{
+    Counts, Sink,
+    groups::{self, Names},
+};
 use crate::{Error, Result};
 
 /// LDAP attribute that OpenLDAP knows only with an additional schema.
@@ -38,8 +41,8 @@ pub(super) struct LdifExporter<'a> {
     /// DN of each account that another LDAP entry refers to, by account id. None if the account
     /// does not exist.
     referenced: HashMap<String, Option<String>>,
-    /// Usernames of all service accounts, which are needed for the DNs of group members. A
-    /// directory has few service accounts.
+    /// Usernames of all service accounts, which are needed for the DNs of group members and
+    /// references. A directory has few service accounts.
     services: HashSet<String>,
 }
 
@@ -70,24 +73,31 @@ impl<'a> LdifExporter<'a> {
         Ok(exporter)
     }
 
-    /// Writes all accounts and then all groups as LDIF. The order matters: the DNs of group members
-    /// depend on `services`, which is filled while the accounts are written.
+    /// Writes all accounts and then all groups as LDIF.
     pub(super) async fn write<S: Sink>(mut self, sink: &mut S) -> Result<Counts, S::Error> {
         let mut account_count = 0;
         let mut group_count = 0;
+        let groups = groups::read_all(self.read, self.client).await?;
+        let mut names = Names::new(&groups);
+        let mut services = pin!(
+            self.client
+                .accounts_of(AccountKinds::Services, "", self.read)
+        );
+        while let Some(service) = services.try_next().await? {
+            self.services.insert(service.login_name);
+        }
         let mut accounts = pin!(self.client.accounts(self.read));
-        while let Some(account) = accounts.next().await {
-            self.write_account(&account?).await?;
+        while let Some(account) = accounts.try_next().await? {
+            self.write_account(&account).await?;
             sink.add(&self.text.take())?;
+            names.insert(&account.id, account.login_name);
             account_count += 1;
         }
-        let mut groups = pin!(self.client.groups(self.read));
-        while let Some(group) = groups.next().await {
-            if let Some(group) = with_members(group?, self.read, self.client, sink).await? {
-                self.write_group(&group).await?;
-                sink.add(&self.text.take())?;
-                group_count += 1;
-            }
+        for group in groups {
+            let line = group.into_line(&names, sink);
+            self.write_group(&line).await?;
+            sink.add(&self.text.take())?;
+            group_count += 1;
         }
         sink.add(&self.text.take())?;
         Ok(Counts {
@@ -133,9 +143,7 @@ impl<'a> LdifExporter<'a> {
     async fn write_account(&mut self, account: &Account) -> Result {
         let is_service = account.kind == SERVICE;
         let kind = account_kind(is_service);
-        if is_service {
-            self.services.insert(account.login_name.clone());
-        }
+        self.remember_references(account);
         let attributes = account.attributes.iter();
         let attributes =
             attributes.map(|attribute| (attribute.name.as_str(), attribute.values.as_slice()));
@@ -282,6 +290,18 @@ impl<'a> LdifExporter<'a> {
             LdapValueFormat::Account => self.referenced_dn(value).await?,
             LdapValueFormat::Text => Some(value.to_owned()),
         })
+    }
+
+    /// Remembers the DNs of the accounts that `account` refers to, which saves a request for each.
+    fn remember_references(&mut self, account: &Account) {
+        for target in &account.referenced {
+            let definition = self.schema.by_name(&target.attribute);
+            if definition.is_ok_and(|definition| definition.syntax == AttributeSyntax::Reference) {
+                let kind = account_kind(self.services.contains(&target.login_name));
+                let dn = self.tree.entry(kind, &target.login_name);
+                self.referenced.insert(target.id.clone(), Some(dn));
+            }
+        }
     }
 
     async fn referenced_dn(&mut self, id: &str) -> Result<Option<String>> {

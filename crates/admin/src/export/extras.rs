@@ -1,18 +1,14 @@
 //! The optional columns of an export: groups, MFA methods and last logins.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    pin::pin,
-};
+use std::collections::BTreeSet;
 
 use clap::ValueEnum;
-use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountName, Client, Error as ApiError, Read, Reason};
+use quorid_api::{Account, Client, Read};
 use quorid_directory::{SECOND_FACTORS, Schema};
 use quorid_formats::{EXPIRING_GROUPS, LAST_LOGIN_DAY};
 use serde::Serialize;
 
-use super::{Sink, groups::with_members, record::time, report::Memberships};
+use super::{Sink, groups, record::time, report::Memberships};
 use crate::{Result, model::names::values};
 
 /// Data that an export has only on request.
@@ -48,14 +44,11 @@ impl Cell {
 /// The source of the extra columns.
 pub(super) struct Extras<'a> {
     requested: BTreeSet<Extra>,
-    /// Names of groups, by username.
-    groups: BTreeMap<String, Vec<String>>,
-    /// Memberships with their expiry times. Empty unless `Extra::ExpiringGroups` is requested.
+    is_csv: bool,
+    /// Empty unless a column with groups is requested.
     memberships: Memberships,
     /// Name of the attribute that lists the MFA methods.
     factors_attribute: &'a str,
-    read: Read,
-    client: &'a Client,
 }
 
 impl<'a> Extras<'a> {
@@ -64,44 +57,32 @@ impl<'a> Extras<'a> {
         is_csv: bool,
         schema: &'a Schema,
         read: Read,
-        client: &'a Client,
+        client: &Client,
         sink: &mut impl Sink,
     ) -> Result<Self> {
-        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        let mut all = Vec::new();
+        if requested.contains(&Extra::Groups) || requested.contains(&Extra::ExpiringGroups) {
+            all = groups::read_all(read, client).await?;
+        }
         if requested.contains(&Extra::Groups) {
-            let mut all = pin!(client.groups(read));
-            while let Some(group) = all.try_next().await? {
-                let group = with_members(group, read, client, sink)
-                    .await?
-                    .unwrap_or_default();
-                // An import would split the name at `;` and add the members to the wrong groups.
-                if is_csv && group.group_name.contains(';') {
-                    let name = &group.group_name;
+            for members in &all {
+                members.warn_of_expiring(sink);
+                let name = &members.group.group_name;
+                if is_csv && is_ambiguous_in_csv(name) {
                     sink.warn(&format!(
                         "{name}: left out, because `;` separates groups in CSV; use --format jsonl"
                     ));
-                    continue;
-                }
-                for member in group.members {
-                    let names = groups.entry(member).or_default();
-                    names.push(group.group_name.clone());
                 }
             }
-        }
-        let mut memberships = Memberships::default();
-        if requested.contains(&Extra::ExpiringGroups) {
-            memberships = Memberships::read(schema, read, client).await?;
         }
         let factors_attribute = schema
             .by_number(SECOND_FACTORS)
             .map_or("second_factors", |row| &row.name);
         Ok(Self {
             requested: requested.into_iter().collect(),
-            groups,
-            memberships,
+            is_csv,
+            memberships: Memberships::new(schema, all),
             factors_attribute,
-            read,
-            client,
         })
     }
 
@@ -115,34 +96,26 @@ impl<'a> Extras<'a> {
     }
 
     /// Returns an account's extra values, in the order of `columns`.
-    pub(super) async fn cells(&self, account: &Account) -> Result<Vec<Cell>, ApiError> {
-        let mut cells = Vec::new();
-        for extra in &self.requested {
-            cells.push(match extra {
-                Extra::Groups => {
-                    let groups = self.groups.get(&account.login_name);
-                    Cell::Many(groups.cloned().unwrap_or_default())
+    pub(super) fn cells(&self, account: &Account) -> Vec<Cell> {
+        let cells = self.requested.iter().map(|extra| match extra {
+            Extra::Groups => {
+                let mut groups = self.memberships.permanent(&account.id);
+                if self.is_csv {
+                    groups.retain(|name| !is_ambiguous_in_csv(name));
                 }
-                Extra::Factors => {
-                    Cell::Many(values(&account.attributes, self.factors_attribute).to_vec())
-                }
-                Extra::LastLogin => Cell::One(last_login(account, self.read, self.client).await?),
-                Extra::ExpiringGroups => Cell::Many(self.memberships.expiring(&account.id)),
-            });
-        }
-        Ok(cells)
+                Cell::Many(groups)
+            }
+            Extra::Factors => {
+                Cell::Many(values(&account.attributes, self.factors_attribute).to_vec())
+            }
+            Extra::LastLogin => Cell::One(time(account.last_login_day)),
+            Extra::ExpiringGroups => Cell::Many(self.memberships.expiring(&account.id)),
+        });
+        cells.collect()
     }
 }
 
-/// The day of an account's last login; empty if it has none.
-pub(super) async fn last_login(
-    account: &Account,
-    read: Read,
-    client: &Client,
-) -> Result<String, ApiError> {
-    let name = AccountName::meant_by(&account.id);
-    match client.get_account_with_groups(&name, read).await {
-        Err(ApiError::Rejected(why)) if why.reason == Reason::AccountNotFound => Ok(String::new()),
-        found => Ok(time(found?.last_login_day)),
-    }
+/// Whether an import would split a group's name, and add its members to the wrong groups.
+fn is_ambiguous_in_csv(group: &str) -> bool {
+    group.contains(';')
 }

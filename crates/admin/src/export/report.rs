@@ -5,9 +5,9 @@ use std::{
     pin::pin,
 };
 
-use futures_util::{StreamExt as _, TryStreamExt as _};
+use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Account, AccountKinds, Client, Error as ApiError, GroupName, Read, Reason,
+    Account, AccountKinds, Client, Read,
     proto::{AccessQuery, ListAccessRequest},
 };
 use quorid_directory::{
@@ -15,10 +15,11 @@ use quorid_directory::{
     TITLE, Time,
 };
 use quorid_formats::csv_line;
+use uuid::Uuid;
 
 use super::{
-    IN_FLIGHT, Sink,
-    extras::last_login,
+    Sink,
+    groups::{self, GroupMembers},
     record::{day, time},
 };
 use crate::{
@@ -52,7 +53,7 @@ pub(super) struct Memberships {
     groups: Vec<GroupSummary>,
     /// Maps the ID of an account or group to its memberships. Each is an index into `groups` and
     /// the expiry time, which is empty for a permanent membership.
-    direct: HashMap<String, Vec<(usize, String)>>,
+    direct: HashMap<Uuid, Vec<(usize, String)>>,
 }
 
 struct GroupSummary {
@@ -62,19 +63,15 @@ struct GroupSummary {
 }
 
 impl Memberships {
-    pub(super) async fn read(schema: &Schema, read: Read, client: &Client) -> Result<Self> {
+    pub(super) fn new(schema: &Schema, groups: Vec<GroupMembers>) -> Self {
         let mut memberships = Self::default();
-        let mut groups = pin!(client.groups(read));
-        while let Some(group) = groups.try_next().await? {
-            let members = client.members(GroupName::meant_by(&group.id), read);
-            let members: Vec<_> = match members.try_collect().await {
-                Err(ApiError::Rejected(why)) if why.reason == Reason::GroupNotFound => continue,
-                members => members?,
-            };
-            for member in members {
-                let direct = memberships.direct.entry(member.id).or_default();
-                // The group is pushed below, so its index is the current length.
-                direct.push((memberships.groups.len(), time(member.end_time)));
+        for (index, GroupMembers { group, runs }) in groups.into_iter().enumerate() {
+            for run in runs {
+                let expiry = time(run.end_time);
+                for member in run.members() {
+                    let direct = memberships.direct.entry(member).or_default();
+                    direct.push((index, expiry.clone()));
+                }
             }
             memberships.groups.push(GroupSummary {
                 roles: values(&group.attributes, &schema.name(ROLE).name).to_vec(),
@@ -82,7 +79,14 @@ impl Memberships {
                 name: group.group_name,
             });
         }
-        Ok(memberships)
+        memberships
+    }
+
+    /// The names of the groups that an account is a permanent member of.
+    pub(super) fn permanent(&self, account: &str) -> Vec<String> {
+        let direct = self.direct_groups(account).iter();
+        let permanent = direct.filter(|(_, expiry)| expiry.is_empty());
+        permanent.map(|group| self.describe(group)).collect()
     }
 
     /// Describes the memberships of an account that expire.
@@ -93,7 +97,9 @@ impl Memberships {
     }
 
     fn direct_groups(&self, member: &str) -> &[(usize, String)] {
-        self.direct.get(member).map_or(&[], Vec::as_slice)
+        let id = Uuid::try_parse(member).ok();
+        let direct = id.and_then(|id| self.direct.get(&id));
+        direct.map_or(&[], Vec::as_slice)
     }
 
     fn describe(&self, (group, expiry): &(usize, String)) -> String {
@@ -147,13 +153,10 @@ pub async fn report<S: Sink>(
     });
     Table::read(client, permission_probe, 1).await?;
     let schema = &schema::read(client, Read::Linearizable).await?;
-    let memberships = Memberships::read(schema, read, client).await?;
+    let memberships = Memberships::new(schema, groups::read_all(read, client).await?);
     sink.add(&csv_line(&COLUMNS))?;
-    let users = client.accounts_of(AccountKinds::Persons, "", read);
-    let users =
-        users.map_ok(|user| async move { Ok((last_login(&user, read, client).await?, user)) });
-    let mut users = users.try_buffered(IN_FLIGHT).boxed();
-    while let Some((last_login, user)) = users.try_next().await? {
+    let mut users = pin!(client.accounts_with_last_login(AccountKinds::Persons, read));
+    while let Some(user) = users.try_next().await? {
         let joined = |number| values(&user.attributes, &schema.name(number).name).join("; ");
         let [groups, inherited, roles] = memberships.cells(&user.id);
         let cells = [
@@ -167,7 +170,7 @@ pub async fn report<S: Sink>(
             inherited,
             roles,
             joined(SECOND_FACTORS),
-            day(&last_login).to_owned(),
+            day(&time(user.last_login_day)).to_owned(),
             time(user.create_time),
             user.id.clone(),
         ];
