@@ -277,6 +277,15 @@ impl Directory {
         self.objects.get(self.keys.get(id)?)
     }
 
+    /// The kind and the key of the object with this id, with planned renames applied.
+    pub(super) fn key_by_id(&self, id: &str) -> Option<(Kind, String)> {
+        let (kind, key) = self.keys.get(id)?;
+        Some(match kind {
+            Kind::Group => (Kind::Group, self.group_key(key)),
+            Kind::Service => (Kind::Service, key.clone()),
+        })
+    }
+
     /// The first value of a built-in attribute; empty if there is none.
     pub(super) fn text<'a>(&self, object: &'a StoredObject, attribute: AttributeNumber) -> &'a str {
         self.values(object, attribute)

@@ -1,6 +1,6 @@
 //! `quorid export --format toml`: the current configuration as a file for `quorid apply`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem::take};
 
 use quorid_api::{Attribute, Client, Read, Setting};
 use quorid_directory::{
@@ -73,6 +73,13 @@ pub async fn export(client: &Client) -> Result<String> {
         .filter(|row| AttributeNumber(row.number).is_custom());
     document.attribute = rows.map(|row| AttributeSpec::from(row).into()).collect();
     let privileged = privileged_groups(client, &directory).await?;
+    let groups = directory
+        .objects
+        .keys()
+        .filter(|(kind, _)| *kind == Kind::Group)
+        .map(|(_, key)| key.clone())
+        .collect();
+    let mut members = CurrentMembers::without_users(client, &directory, groups).await?;
     let apps = Exporter::new(client).await?;
     let providers = client.providers(None).await?;
     // Each object becomes one entry: a group, an identity provider, an app or a plain service.
@@ -83,7 +90,15 @@ pub async fn export(client: &Client) -> Result<String> {
             .and_then(|provider| provider.settings.clone());
         let account = directory.service(&stored.id);
         if *kind == Kind::Group {
-            let entry = group_entry(client, &directory, stored, privileged.contains(key)).await?;
+            // Users are listed only for privileged groups that have no membership rule.
+            let lists_users =
+                privileged.contains(key) && directory.values(stored, MEMBER_RULE).is_empty();
+            let current = if lists_users {
+                CurrentMembers::read(client, &directory, &stored.id).await?
+            } else {
+                members.remove(key).unwrap_or_default()
+            };
+            let entry = group_entry(&directory, stored, &current, lists_users);
             document.group.push(entry.into());
         } else if let Some(settings) = provider {
             let entry = provider_entry(&directory, stored, settings.into());
@@ -134,23 +149,17 @@ fn provider_entry(
     }
 }
 
-/// The entry of a group. `is_privileged` means that it is one of the [`privileged_groups`].
-async fn group_entry(
-    client: &Client,
+/// The entry of a group. Without `lists_users`, it leaves the group's users unchanged.
+fn group_entry(
     directory: &Directory,
     stored: &StoredObject,
-    is_privileged: bool,
-) -> Result<GroupEntry> {
-    let mut current = CurrentMembers::read(client, directory, &stored.id).await?;
-    // Users are listed only for privileged groups that have no membership rule.
-    let lists_users = is_privileged && directory.values(stored, MEMBER_RULE).is_empty();
-    if !lists_users {
-        current.users.clear();
-    }
+    current: &CurrentMembers,
+    lists_users: bool,
+) -> GroupEntry {
     let groups = permanent_members(&current.groups)
         .filter_map(|name| directory.get(Kind::Group, name))
         .map(|group| group.name.clone());
-    Ok(GroupEntry {
+    GroupEntry {
         name: stored.name.clone(),
         former_names: Vec::new(),
         members: lists_users.then(|| permanent_members(&current.users).cloned().collect()),
@@ -161,7 +170,7 @@ async fn group_entry(
             .flat_map(temporary)
             .collect(),
         attributes: attributes(directory, stored, &|_| false),
-    })
+    }
 }
 
 /// The ids of the [`privileged_groups`].
@@ -181,19 +190,22 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
         .objects
         .iter()
         .filter(|(_, stored)| !directory.values(stored, ROLE).is_empty());
-    let mut pending: Vec<_> = with_role.map(|((_, key), _)| key.clone()).collect();
+    let mut pending: BTreeSet<_> = with_role.map(|((_, key), _)| key.clone()).collect();
     let mut privileged = BTreeSet::new();
-    while let Some(key) = pending.pop() {
-        if let Some(group) = directory.get(Kind::Group, &key)
-            && privileged.insert(key.clone())
-        {
-            let members = CurrentMembers::read(client, directory, &group.id).await?;
+    while !pending.is_empty() {
+        let level = CurrentMembers::without_users(client, directory, take(&mut pending)).await?;
+        for (key, members) in level {
+            let Some(group) = directory.get(Kind::Group, &key) else {
+                continue;
+            };
+            privileged.insert(key);
             pending.extend(members.groups.into_keys());
             for attribute in [MAY_JOIN, OWNED_BY_GROUP] {
                 let names = directory.values(group, attribute).iter();
                 pending.extend(names.map(|name| directory.group_key(name)));
             }
         }
+        pending.retain(|key| !privileged.contains(key));
     }
     Ok(privileged)
 }

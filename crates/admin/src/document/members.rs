@@ -5,11 +5,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    pin::pin,
     time::{Duration, SystemTime},
 };
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
+use quorid_api::{
+    AccountName, Client, GroupName, MemberChanges, MemberName, Read, proto::MemberRun,
+};
 use quorid_directory::MAY_JOIN;
 use quorid_formats::entries::stored_username;
 
@@ -89,20 +92,29 @@ impl Members {
         })
     }
 
+    /// Whether only services or groups are listed, so that the names of users are not needed.
+    pub(super) fn lists_only_non_users(&self) -> bool {
+        self.users.is_none() && (self.services.is_some() || self.groups.is_some())
+    }
+
     /// Returns the changes that make `group` match these lists, and the number of current members
-    /// that were compared.
+    /// that were compared. `current` has the group's members if they have been read already.
     pub(super) async fn changes(
         &self,
         client: &Client,
         directory: &Directory,
         group: &str,
+        current: Option<CurrentMembers>,
     ) -> Result<(MemberChanges, usize)> {
         let is_compared = self.users.is_some() || self.services.is_some() || self.groups.is_some();
         if !is_compared {
             return Ok((MemberChanges::default(), 0));
         }
         let stored = directory.get(Kind::Group, group);
-        let current = CurrentMembers::by_name(client, directory, group).await?;
+        let current = match current {
+            Some(current) => current,
+            None => CurrentMembers::by_name(client, directory, group).await?,
+        };
         let listed_users = self.users.iter().flatten();
         let new_users = listed_users.filter(|name| !is_permanent(&current.users, name));
         check_confirmed(client, directory, new_users.cloned().collect())
@@ -178,8 +190,7 @@ async fn check_confirmed(client: &Client, directory: &Directory, names: Vec<Stri
 impl CurrentMembers {
     pub(super) async fn read(client: &Client, directory: &Directory, group: &str) -> Result<Self> {
         let mut current = Self::default();
-        let mut members =
-            std::pin::pin!(client.members(GroupName::meant_by(group), Read::Linearizable));
+        let mut members = pin!(client.members(GroupName::meant_by(group), Read::Linearizable));
         while let Some(member) = members.try_next().await? {
             let expiry = member
                 .end_time
@@ -209,6 +220,51 @@ impl CurrentMembers {
         }
     }
 
+    /// Reads the services and groups that are members of many groups, in a few requests. The result
+    /// has each of the `names`; a group that does not exist yet has no members.
+    pub(super) async fn without_users(
+        client: &Client,
+        directory: &Directory,
+        names: BTreeSet<String>,
+    ) -> Result<BTreeMap<String, Self>> {
+        let mut all = BTreeMap::new();
+        let mut stored_names = Vec::new();
+        let mut ids = Vec::new();
+        for name in names {
+            if let Some(group) = directory.get(Kind::Group, &name) {
+                ids.push(GroupName::meant_by(&group.id));
+                stored_names.push(name);
+            } else {
+                all.insert(name, Self::default());
+            }
+        }
+        let mut members = pin!(client.memberships(ids, Read::Linearizable));
+        for name in stored_names {
+            let runs = members.try_next().await?;
+            let runs = runs.expect("each group has an item");
+            all.insert(name, Self::from_runs(directory, &runs));
+        }
+        Ok(all)
+    }
+
+    /// Selects the members that `directory` has, which excludes users.
+    fn from_runs(directory: &Directory, runs: &[MemberRun]) -> Self {
+        let mut current = Self::default();
+        for run in runs {
+            let expiry = run
+                .end_time
+                .and_then(|expiry| SystemTime::try_from(expiry).ok());
+            for id in run.members() {
+                match directory.key_by_id(&id.to_string()) {
+                    Some((Kind::Group, key)) => current.groups.insert(key, expiry),
+                    Some((Kind::Service, key)) => current.services.insert(key, expiry),
+                    None => continue,
+                };
+            }
+        }
+        current
+    }
+
     pub(super) fn count(&self) -> usize {
         self.users.len() + self.services.len() + self.groups.len()
     }
@@ -226,37 +282,48 @@ pub(super) fn permanent_members(members: &Expiries) -> impl Iterator<Item = &Str
         .map(|(name, _)| name)
 }
 
-/// Searches depth-first for a path of nested groups from `start` back to itself.
-///
-/// `member_groups` maps a group's name to the groups in it. It starts with the file's lists; those
-/// of other groups are read from the directory and cached in it.
-pub(super) async fn find_cycle(
+/// Completes `member_groups`, which maps a group's name to the groups in it. It starts with the
+/// file's lists, and gets the stored ones of all other groups that those contain at any depth.
+pub(super) async fn add_stored_nesting(
     client: &Client,
     directory: &Directory,
     member_groups: &mut BTreeMap<String, BTreeSet<String>>,
+) -> Result {
+    loop {
+        let mut unread: BTreeSet<_> = member_groups.values().flatten().cloned().collect();
+        unread.retain(|name| !member_groups.contains_key(name));
+        if unread.is_empty() {
+            return Ok(());
+        }
+        for (name, current) in CurrentMembers::without_users(client, directory, unread).await? {
+            let nested = permanent_members(&current.groups).cloned().collect();
+            member_groups.insert(name, nested);
+        }
+    }
+}
+
+/// Searches depth-first for a path of nested groups from `start` back to itself. `member_groups`
+/// must be [complete](add_stored_nesting).
+pub(super) fn find_cycle(
+    member_groups: &BTreeMap<String, BTreeSet<String>>,
     start: &str,
-) -> Result<Option<Vec<String>>> {
+) -> Option<Vec<String>> {
     let mut paths = vec![vec![start.to_owned()]];
     let mut seen = BTreeSet::new();
     while let Some(path) = paths.pop() {
         let last = &path[path.len() - 1];
-        if !member_groups.contains_key(last) {
-            let current = CurrentMembers::by_name(client, directory, last).await?;
-            let nested = permanent_members(&current.groups).cloned().collect();
-            member_groups.insert(last.clone(), nested);
-        }
         for next in &member_groups[last] {
             if !seen.insert(next.clone()) {
                 continue;
             }
             let extended = [&path[..], std::slice::from_ref(next)].concat();
             if next == start {
-                return Ok(Some(extended));
+                return Some(extended);
             }
             paths.push(extended);
         }
     }
-    Ok(None)
+    None
 }
 
 /// Describes the removed and added members for output.

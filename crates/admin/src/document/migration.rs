@@ -21,7 +21,10 @@ mod renames;
 mod services;
 mod values;
 
-use std::{collections::BTreeSet, time::SystemTime};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::SystemTime,
+};
 
 use quorid_api::{Client, MemberChanges};
 use quorid_directory::{
@@ -37,7 +40,7 @@ use self::{
 use super::{
     difference::{Action, Difference},
     directory::{DeletedObject, Directory, Kind, StoredObject},
-    members,
+    members::{self, CurrentMembers},
     object::Object,
     plan::Progress,
 };
@@ -230,12 +233,16 @@ impl<'a> Migration<'a> {
         let site = self.site;
         // First take away what the source no longer grants, so that a run that stops early has
         // already revoked it. The additions are only planned here, and made in the last step.
+        let current = self.current_members(client).await?;
         let mut member_changes = Vec::new();
         for (group, matched) in site.groups().iter().zip(&self.groups) {
             let stored = self.stored(matched);
-            member_changes.push(self.remove_members(Some(group), stored, client).await?);
+            member_changes.push(
+                self.remove_members(Some(group), stored, &current, client)
+                    .await?,
+            );
         }
-        self.remove_orphans(client, progress).await?;
+        self.remove_orphans(&current, client, progress).await?;
         self.refresh(client).await?;
         // Rename before any client is saved, so that the old client ids are free for reuse.
         for index in 0..self.clients.len() {
@@ -297,6 +304,15 @@ impl<'a> Migration<'a> {
         Ok(())
     }
 
+    /// Reads the services and groups in each of the [`stored_groups`](Self::stored_groups).
+    async fn current_members(&self, client: &Client) -> Result<BTreeMap<String, CurrentMembers>> {
+        let names = self
+            .stored_groups()
+            .filter_map(|(id, _)| Some(self.directory.by_id(id)?.name.clone()))
+            .collect();
+        CurrentMembers::without_users(client, &self.directory, names).await
+    }
+
     /// Adds the planned members. A cycle of roles fails only one of them.
     async fn add_members<P: Progress>(
         &self,
@@ -327,13 +343,14 @@ impl<'a> Migration<'a> {
     /// Deactivates the objects that the source no longer has, and deletes or reports them.
     async fn remove_orphans<P: Progress>(
         &mut self,
+        current: &BTreeMap<String, CurrentMembers>,
         client: &Client,
         progress: &mut P,
     ) -> Result<(), P::Error> {
         for (kind, id) in &self.orphans {
             if *kind == Kind::Group {
                 let stored = self.directory.by_id(id);
-                self.remove_members(None, stored, client).await?;
+                self.remove_members(None, stored, current, client).await?;
             }
         }
         self.refresh(client).await?;

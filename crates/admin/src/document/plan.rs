@@ -25,7 +25,7 @@ use super::{
     difference::{Action, Difference},
     directory::{Directory, Kind, StoredObject, is_reference},
     file::Document,
-    members,
+    members::{self, CurrentMembers},
     object::Object,
     secrets::Secrets,
     site, targets,
@@ -172,18 +172,31 @@ impl<'a> Plan<'a> {
             warnings: Vec::new(),
         };
         plan.compare_targets(client).await?;
+        // Bulk reads have no usernames, so a group that lists users is read on its own.
+        let names = specs
+            .iter()
+            .filter(|spec| spec.object.members.lists_only_non_users())
+            .map(|spec| spec.object.name.clone())
+            .collect();
+        let mut current = CurrentMembers::without_users(client, &plan.directory, names).await?;
         for spec in specs {
-            plan.compare(spec, client).await?;
+            let members = current.remove(&spec.object.name);
+            plan.compare(spec, members, client).await?;
         }
         Ok(plan)
     }
 
-    /// Adds the step for an entry, if it differs.
-    async fn compare(&mut self, spec: Spec, client: &Client) -> Result {
+    /// Adds the step for an entry, if it differs. `current` has its members if they have been read.
+    async fn compare(
+        &mut self,
+        spec: Spec,
+        current: Option<CurrentMembers>,
+        client: &Client,
+    ) -> Result {
         let object = &spec.object;
         let (mut members, compared) = object
             .members
-            .changes(client, &self.directory, &object.name)
+            .changes(client, &self.directory, &object.name, current)
             .await?;
         self.compared_members += compared;
         self.follow_rule(client, object, &mut members).await?;

@@ -1,8 +1,9 @@
 //! Tests that create, change and show groups by the command line.
 
+use quorid_test_support::http::Server;
 use serde_json::{Value, json};
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, words};
 
 impl CliTestCluster {
     pub(crate) fn group(&self, name: &str) -> Value {
@@ -179,6 +180,36 @@ async fn groups_come_back_from_a_file_with_all_of_their_members() {
             assert_eq!(after["attributes"], before["attributes"], "{format}");
         }
     }
+
+    // Bulk commands send no request for each group or user.
+    directory.succeed(&words("modify ana --set manager=ben"));
+    let before = single_reads(&directory).await;
+    assert!(!before.is_empty());
+    let nesting = "[[group]]\nname = \"staff\"\nmember_groups = [\"dev\"]\n";
+    let file = directory.write_file("nesting.toml", nesting);
+    directory.succeed(&["apply", &file, "--check"]);
+    for command in [
+        "group export",
+        "export --with groups,expiring-groups,last-login",
+        "export --report",
+        "export --format ldif",
+        "export --format toml",
+    ] {
+        directory.succeed(&words(command));
+    }
+    assert_eq!(single_reads(&directory).await, before);
+}
+
+/// Returns the metrics that count the reads of one account, or of one group's members.
+async fn single_reads(directory: &CliTestCluster) -> Vec<String> {
+    let server = Server(&directory.cluster, 0);
+    let metrics = server.send("/metrics", &[], &[]).await.into_body();
+    metrics
+        .lines()
+        .filter(|line| line.starts_with("quorid_requests_total"))
+        .filter(|line| line.contains("/GetAccount\"") || line.contains("/ListMembers\""))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 //! The *source* is the Keycloak realm. A group's *baseline* lists the values and members that the
 //! last run has set in it, as opposed to those of an admin.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName};
 use quorid_directory::{GRANTS, SOURCE_ID, grant_value};
@@ -53,10 +53,12 @@ impl Migration<'_> {
 
     /// Removes the members that an earlier run has added and the source no longer has. Returns
     /// those removals and the pending additions. `group` is `None` if the source no longer has it.
+    /// `all_current` has the members of `stored` under its name.
     pub(super) async fn remove_members(
         &self,
         group: Option<&Group>,
         stored: Option<&StoredObject>,
+        all_current: &BTreeMap<String, CurrentMembers>,
         client: &Client,
     ) -> Result<MemberChanges> {
         let source_members: Vec<_> = group
@@ -67,7 +69,7 @@ impl Migration<'_> {
         let mut current_ids = BTreeSet::new();
         if let Some(stored) = stored {
             let previous = self.baseline(stored);
-            let current = CurrentMembers::read(client, &self.directory, &stored.id).await?;
+            let current = &all_current[&stored.name];
             let groups = current.groups.keys().map(|name| (Kind::Group, name));
             let services = current.services.keys().map(|name| (Kind::Service, name));
             for (kind, name) in groups.chain(services) {

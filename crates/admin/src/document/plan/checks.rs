@@ -13,7 +13,7 @@ use crate::{
         difference::Difference,
         directory::{Directory, Kind},
         file::Document,
-        members::find_cycle,
+        members::{add_stored_nesting, find_cycle},
     },
     model::names::name_key,
 };
@@ -148,9 +148,10 @@ async fn check_cycles(specs: &[Spec], directory: &Directory, client: &Client) ->
         .iter()
         .map(|&(object, groups)| (name_key(&object.name), groups.clone()))
         .collect();
+    add_stored_nesting(client, directory, &mut member_groups).await?;
     for (object, _) in nesting {
         let start = name_key(&object.name);
-        if let Some(path) = find_cycle(client, directory, &mut member_groups, &start).await? {
+        if let Some(path) = find_cycle(&member_groups, &start) {
             let why = format!("it would contain itself: {}", path.join(" > "));
             return Err(Error::input(why).context(&object.place));
         }

@@ -9,7 +9,9 @@ use std::{
 };
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
+use quorid_api::{
+    AccountName, Client, GroupName, MemberChanges, MemberName, Read, proto::MemberRun,
+};
 use uuid::Uuid;
 
 use crate::{
@@ -56,17 +58,20 @@ impl Memberships {
         mfa_group_index: usize,
         client: &Client,
     ) -> Result {
+        let groups = migration
+            .stored_groups()
+            .map(|(id, _)| GroupName::meant_by(id))
+            .collect();
+        let mut members = pin!(client.memberships(groups, Read::Linearizable));
         // `index` is `None` for a group that was migrated earlier and is no longer in the realm.
         for (id, index) in migration.stored_groups() {
             let rows_to_add = index.and_then(|index| self.joining.remove(&index));
             let mut rows_to_add: BTreeSet<_> =
                 rows_to_add.unwrap_or_default().into_iter().collect();
             let mut leaving = Vec::new();
-            let mut members = pin!(client.members(GroupName::meant_by(id), Read::Linearizable));
-            while let Some(member) = members.try_next().await? {
-                let Ok(member) = member.id.parse() else {
-                    continue;
-                };
+            let runs = members.try_next().await?;
+            let runs = runs.expect("each group has an item");
+            for member in runs.iter().flat_map(MemberRun::members) {
                 let leaves = match plan.standing(member) {
                     // An exported user stays if the export lists this membership, which then need
                     // not be added.

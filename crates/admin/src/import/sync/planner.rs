@@ -200,10 +200,12 @@ impl Planner {
             return Ok(planner);
         }
         let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
+        let snapshot = &planner.snapshot;
+        let username = |id: Uuid| Some(snapshot.account(*snapshot.by_id.get(&id)?).login_name);
         if mode == Mode::Live {
-            planner.live_privileges = Privileges::read(client, &groups).await?;
+            planner.live_privileges = Privileges::read(client, &groups, username).await?;
         } else if mode == Mode::Sync {
-            planner.privileges = Privileges::read(client, &groups).await?;
+            planner.privileges = Privileges::read(client, &groups, username).await?;
         }
         planner.groups = Groups::new(groups, &planner.privileges);
         Ok(planner)

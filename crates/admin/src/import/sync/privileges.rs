@@ -8,11 +8,15 @@
 //! A *privileged group* is one whose members have a role, can get one by joining a group, or own
 //! such a group. A *line* is one user's record in the file.
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    collections::{BTreeSet, HashMap},
+    pin::pin,
+};
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Client, Group, GroupName, Read, Reason, UpdateAccount};
+use quorid_api::{Client, Group, GroupName, Read, Reason, UpdateAccount, proto::MemberRun};
 use quorid_directory::{MemberRule, Schema};
+use uuid::Uuid;
 
 use super::{error::RecordError, plan::Rules};
 use crate::{
@@ -25,15 +29,31 @@ use crate::{
 pub(super) struct Privileges(HashMap<String, BTreeSet<String>>);
 
 impl Privileges {
-    pub(super) async fn read(client: &Client, groups: &[Group]) -> Result<Self> {
+    /// Reads the privileged ones among `groups`. Only members that `username` knows are kept.
+    pub(super) async fn read(
+        client: &Client,
+        groups: &[Group],
+        username: impl Fn(Uuid) -> Option<String>,
+    ) -> Result<Self> {
         let ids = read_privileged_groups(client).await?;
+        let groups: Vec<_> = groups
+            .iter()
+            .filter(|group| ids.contains(&group.id))
+            .collect();
+        let names = groups
+            .iter()
+            .map(|group| GroupName::meant_by(&group.id))
+            .collect();
+        let mut all = pin!(client.memberships(names, Read::Linearizable));
         let mut members = HashMap::new();
-        for group in groups.iter().filter(|group| ids.contains(&group.id)) {
-            let all = client.members(GroupName::meant_by(&group.id), Read::Linearizable);
-            members.insert(
-                name_key(&group.group_name),
-                all.map_ok(|member| member.login_name).try_collect().await?,
-            );
+        for group in groups {
+            let runs = all.try_next().await?;
+            let runs = runs.expect("each group has an item");
+            let usernames = runs
+                .iter()
+                .flat_map(MemberRun::members)
+                .filter_map(&username);
+            members.insert(name_key(&group.group_name), usernames.collect());
         }
         Ok(Self(members))
     }

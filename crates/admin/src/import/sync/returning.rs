@@ -1,8 +1,11 @@
 //! Keeps users with a role disabled until an admin approves their return. Somebody who left as an
 //! admin may be rehired for another job.
 
+use std::collections::HashMap;
+
 use futures_util::TryStreamExt as _;
 use quorid_api::{Client, Read};
+use uuid::Uuid;
 
 use super::{Plan, Planner, privileges::Privileges};
 use crate::{Error, Result, import::report::Gain};
@@ -39,7 +42,13 @@ impl Plan {
             return Ok(None);
         }
         let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
-        let privileges = Privileges::read(client, &groups).await?;
+        let names: HashMap<_, _> = self
+            .returning
+            .iter()
+            .map(|user| (user.id.clone(), user.name.clone()))
+            .collect();
+        let username = |id: Uuid| names.get(&id.to_string()).cloned();
+        let privileges = Privileges::read(client, &groups, username).await?;
         self.returning
             .retain(|user| privileges.has_role(&user.name));
         // `--approve` takes one number for both kinds of users: those who lose access, and those
