@@ -254,9 +254,13 @@ def test_retries(api: Api) -> None:
 
     rekey = post("/sso/rekey")
     leader = api.cluster.leader()
+    api.call(post("/attributes", name="glove_size", **attribute), "attribute")
     first_rekey = api.attempt(rekey, "rekey", leader)
     expect("a renewal of the keys succeeds", first_rekey and first_rekey.status, 200)
     expect("its retry renews nothing", api.attempt(rekey, "rekey", leader), first_rekey)
+    expect("it cannot use the key of an earlier change", api.send(rekey, "attribute").error, REUSED)
+    keys = api.call(rekey)["keys"]
+    expect("a retry after the next renewal renews nothing", api.call(rekey, "rekey")["keys"], keys)
 
     reset = post("/users/ana/mfa/reset")
     expect("an MFA reset removes a method", api.call(reset, "reset")["had_methods"], True)

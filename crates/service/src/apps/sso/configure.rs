@@ -6,7 +6,8 @@ use std::{
 };
 
 use quorid_directory::{
-    Effect, LoginPageAppearance, ObjectView as _, Operation, RequestId, Revision,
+    DirectoryHistoryReader as _, DirectoryRecord, DirectoryWideChange, HistoryRecord,
+    LoginPageAppearance, ObjectView as _, Operation, Principal, RequestId, Revision,
     SigningKeyRotationStep, Site, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
 };
 use quorid_oidc::{
@@ -174,7 +175,7 @@ impl Sso<'_> {
         for _ in 0..ATTEMPTS_MAX {
             self.service.read_barrier(caller).await?;
             if let Some(request) = change.renewal_request
-                && self.has_renewed_keys(request.scoped_to(&principal.actor()))?
+                && self.has_renewed_keys(request, &principal)?
             {
                 return Ok(self.read_overview()?);
             }
@@ -227,14 +228,31 @@ impl Sso<'_> {
     }
 
     /// Whether an earlier attempt of this request has renewed the keys. The state machine cannot
-    /// recognize the retry, because it is based on a later version of the configuration.
-    fn has_renewed_keys(self, outcome_id: RequestId) -> Result<bool, Fault> {
+    /// recognize the retry, because it is based on a later version of the configuration. Fails if
+    /// the request id was used for anything else.
+    fn has_renewed_keys(
+        self,
+        request: RequestId,
+        principal: &Principal,
+    ) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
-        let epoch = view.login_epoch()?;
-        let outcome = view.outcome(&outcome_id)?;
-        Ok(outcome.is_some_and(|outcome| {
-            matches!(outcome.result, Ok(Effect::Directory)) && outcome.revision <= epoch
-        }))
+        let Some(outcome) = view.outcome(&request.scoped_to(&principal.actor()))? else {
+            return Ok(false);
+        };
+        // Only the history knows the renewals before the last. No other change of the configuration
+        // is proposed with a client's request id.
+        let is_renewal = outcome.revision == view.login_epoch()?
+            || matches!(
+                view.recorded(outcome.revision)?,
+                Some(HistoryRecord::Directory(DirectoryRecord {
+                    change: DirectoryWideChange::SsoConfigured { .. },
+                    ..
+                }))
+            );
+        if !is_renewal {
+            return Err(self.service.reused(request));
+        }
+        Ok(true)
     }
 
     /// Computes the configuration that a change leads to. The initial setup and `renews_keys`
