@@ -9,6 +9,7 @@
 mod offboardings;
 mod preview;
 mod receipt;
+mod rechecks;
 mod sending;
 mod status;
 
@@ -20,7 +21,7 @@ use quorid_directory::{
 use quorid_storage::Fault;
 use zeroize::Zeroizing;
 
-pub(crate) use self::offboardings::KnownDepartures;
+pub(crate) use self::{offboardings::KnownDepartures, rechecks::RecheckQueue};
 pub use self::{
     offboardings::{OffboardingCursor, Offboardings},
     preview::{Intention, Preview},

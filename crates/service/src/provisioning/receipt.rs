@@ -12,9 +12,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorid_directory::{
-    ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS,
-    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, REDIRECT_URI, RequestId,
-    Revision, StateView as _, Time,
+    Action, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, LOGIN_NAME,
+    LOGOUT_NOTICE_ADDRESS, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
+    Principal, REDIRECT_URI, RequestId, Revision, StateView as _, Time,
     access::{OpenTo, open_to},
     app::is_behind_proxy,
     is_app,
@@ -161,9 +161,17 @@ impl Confirmation {
 
 impl Deliveries<'_> {
     /// Checks that the client may read the deprovisioning status of all users.
-    pub(super) async fn authorize_status(self, caller: &Caller) -> Result<(), ServiceError> {
+    pub(super) async fn authorize_status(self, caller: &Caller) -> Result<Principal, ServiceError> {
         let what = "reading the deprovisioning status";
-        self.service.authorize_auditor(caller, what).await.map(drop)
+        self.service.authorize_auditor(caller, what).await
+    }
+
+    /// Whether the client has a token without the write scope, whatever its role.
+    fn has_read_only_token(self, caller: &Caller, principal: &Principal) -> Result<bool, Fault> {
+        let view = self.service.node.read()?;
+        let permissions = self.service.permissions();
+        let checked = permissions.check_permission(caller, &view, principal, Action::Operate);
+        Ok(checked.is_err_and(|error| error.is_out_of_scope()))
     }
 
     /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait`
@@ -177,13 +185,16 @@ impl Deliveries<'_> {
         asks_anew: bool,
     ) -> Result<AtRevision<DeprovisioningStatus>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
-        self.authorize_status(caller).await?;
-        let deadline = Instant::now() + wait.min(WAIT_MAX);
+        let principal = self.authorize_status(caller).await?;
         if asks_anew && !caller.dry_run {
             let (account, status, _) = self.read_deprovisioning_status(account)?;
             let apps = status.value.scim_apps(|_| true);
+            if !apps.is_empty() && self.has_read_only_token(caller, &principal)? {
+                self.service.rechecks.wait_for_turn().await;
+            }
             self.query_targets(account.id, apps).await?;
         }
+        let deadline = Instant::now() + wait.min(WAIT_MAX);
         // Query the SCIM targets that have not been asked, and poll until no answer is pending or
         // the deadline passes.
         let (mut status, checklist) = loop {
