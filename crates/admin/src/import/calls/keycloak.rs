@@ -15,13 +15,13 @@ use super::{Collector, Wording, invalid, list, non_empty};
 use crate::{
     Error, Result,
     call::{Call, CallResult},
-    reconcile::difference::Difference,
     import::{
         Survey,
         keycloak::{Export, ExportFile, Observer, RealmMigration, RealmOptions},
         report::Recorder,
         upload::RECORDS_MAX,
     },
+    reconcile::difference::Difference,
 };
 
 impl Call<'_> {
