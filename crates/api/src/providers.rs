@@ -3,11 +3,13 @@
 //! A *link* connects a user to their identity at one provider, so that they can log in through it.
 
 use crate::{
-    AccountName, Client, Error, Read,
+    AccountName, Client, Code, Error, Read, Reason,
     proto::{
-        ListProviderLinksRequest, ListProvidersRequest, Provider, ProviderLink, ProviderSettings,
-        RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest,
+        CreateProviderRequest, ListProviderLinksRequest, ListProvidersRequest, Provider,
+        ProviderLink, ProviderSettings, RemoveProviderLinkRequest, SaveProviderRequest,
+        TestProviderRequest,
     },
+    transport::retries::CallTargetServers,
 };
 
 impl Client {
@@ -18,6 +20,32 @@ impl Client {
             .read(Read::Stale, ListProvidersRequest { name })
             .await?
             .providers)
+    }
+
+    /// Adds a provider, and fails if the name is taken. Below feature level 16, it replaces a
+    /// provider with that name instead. Only for admins.
+    pub async fn create_provider(
+        &self,
+        settings: ProviderSettings,
+        client_secret: &str,
+    ) -> Result<Provider, Error> {
+        let request = CreateProviderRequest {
+            provider: Some(Provider {
+                settings: Some(settings.clone()),
+                ..Provider::default()
+            }),
+            client_secret: client_secret.to_owned(),
+            request_id: String::new(),
+        };
+        let plan = self.long_call_plan(CallTargetServers::Leader, true);
+        match self.write_by_plan(plan, request).await {
+            Err(Error::Rejected(why))
+                if why.code == Code::Unimplemented || why.reason == Reason::FeatureLevel =>
+            {
+                self.save_provider(settings, client_secret).await
+            }
+            result => result,
+        }
     }
 
     /// Adds a provider, or replaces all its settings. An empty secret keeps the stored one. Only

@@ -19,6 +19,7 @@ use crate::{
 pub(super) struct ProviderUpdate {
     settings: ProviderSettings,
     secret: Option<Password>,
+    is_new: bool,
     /// The attributes that differ, and `secret`.
     pub(super) changes: Vec<Change>,
 }
@@ -64,13 +65,19 @@ impl ProviderUpdate {
         Ok((!changes.is_empty()).then_some(Self {
             settings: new,
             secret,
+            is_new: stored.is_none(),
             changes,
         }))
     }
 
     pub(super) async fn send(&self, client: &Client) -> Result {
         let secret = self.secret.as_ref().map_or("", Password::reveal);
-        client.save_provider(self.settings.clone(), secret).await?;
+        let settings = self.settings.clone();
+        if self.is_new {
+            client.create_provider(settings, secret).await?;
+        } else {
+            client.save_provider(settings, secret).await?;
+        }
         Ok(())
     }
 }

@@ -232,7 +232,11 @@ pub(super) async fn add(
     let settings = args.merge_into(stored, preset)?;
     // An empty secret keeps the stored one.
     let secret = secret.as_ref().map_or("", |secret| secret.reveal().trim());
-    let saved = context.client.save_provider(settings, secret).await?;
+    let saved = if existing.is_some() {
+        context.client.save_provider(settings, secret).await?
+    } else {
+        context.client.create_provider(settings, secret).await?
+    };
     if !edits.is_empty() {
         let update = UpdateAccount {
             edits,

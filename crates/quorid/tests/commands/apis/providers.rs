@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use quorid_api::{Code, Error};
 use serde_json::json;
 
 use super::BILLING;
@@ -40,6 +41,15 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
 
     let history = directory.printed("history github");
     directory.printed("provider modify github");
+    // A second creation that has passed the command's own check must not replace the first.
+    let client = directory.cluster.admin().expect("a client");
+    let mut stored = client.providers(Some("github")).await.expect("listed");
+    let settings = stored.remove(0).settings.expect("settings");
+    let second = client.create_provider(settings, "other").await;
+    assert!(
+        matches!(&second, Err(Error::Rejected(why)) if why.code == Code::AlreadyExists),
+        "{second:?}"
+    );
     assert_eq!(directory.printed("history github"), history);
 
     assert!(
