@@ -103,6 +103,7 @@ async fn accounts_are_listed_in_pages() {
             page_token,
             read: None,
             filter: String::new(),
+            with_last_login: false,
         };
         let page = client
             .list_accounts(request)
