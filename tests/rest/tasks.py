@@ -238,7 +238,7 @@ def migrate_realm(reader: Reader) -> None:
 
     cluster.run("service", "create", "hr")
     cluster.run("group", "create", "managers", "--set", "role=user_manager", "--member", "hr")
-    manager = cluster.run("token", "create", "hr").strip()
+    manager = cluster.run("token", "create", "hr", "--scope", "write").strip()
     expect("a user manager cannot migrate", reader.site.request(manager, "POST", f"/api/v1{path}", file).status, 403)
     expect_rejected(reader, path, file[:-10], "file")
     expect_rejected(reader, f"{path}?realm=other", file, "realm")
@@ -319,7 +319,7 @@ class Reader:
         (self.folder / "terminal").touch()
         site.cluster.run("service", "create", "observer")
         site.cluster.run("group", "create", "observers", "--set", "role=operator", "--member", "observer")
-        self._token = site.cluster.run("token", "create", "observer").strip()
+        self._token = site.cluster.run("token", "create", "observer", "--scope", "write").strip()
 
     def follow(self, step: str) -> list[Any]:
         """Follows a step. Returns the JSON values that it prints, except for the step that runs `quorid`."""
