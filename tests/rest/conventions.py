@@ -408,6 +408,9 @@ def errors(site: Site) -> None:
         check_problem(f"the media type {media_type!r}", response, 415, "Content-Type")
     for media_type in ["Application/JSON; charset=utf-8", "application/merge-patch+json"]:
         check(media_type, api.send("PATCH", "/users/ana", {}, {"Content-Type": media_type}).status, 200)
+    form = {"Content-Type": "Multipart/Form-Data; boundary=x"}
+    for path in ["/imports", "/imports/groups", "/imports/keycloak", "/apply"]:
+        check_problem(f"a form for {path}", api.send("POST", path, b"--x\r\n", form), 415, "Content-Type")
     head = api.send("HEAD", "/users/ana")
     check("HEAD", (head.status, head.body, "ETag" in head.headers), (200, b"", True))
 

@@ -76,14 +76,9 @@ impl Problem {
         Self::new(StatusCode::PAYLOAD_TOO_LARGE, &Reason::InvalidMessage, why).within("body")
     }
 
-    pub(super) fn not_json() -> Self {
-        let why = "the body needs the header Content-Type: application/json".to_owned();
-        Self::new(
-            StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            &Reason::InvalidMessage,
-            why,
-        )
-        .within("Content-Type")
+    pub(super) fn wrong_media_type(why: &str) -> Self {
+        let status = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+        Self::new(status, &Reason::InvalidMessage, why.to_owned()).within("Content-Type")
     }
 
     pub(super) fn from_web_page() -> Self {

@@ -40,6 +40,11 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
             let why = "this request has no body; use query parameters";
             return Err(Problem::invalid("body", why));
         }
+        Content::File(_) if media_type(&parts.headers)?.starts_with("multipart/") => {
+            return Err(Problem::wrong_media_type(
+                "the body must be the file itself, not a form; use curl --data-binary @FILE",
+            ));
+        }
         Content::File(field) => put_bytes(field.number, body, &mut message),
         Content::Map(field) => {
             let json = parse_body(&parts.headers, body)?;
@@ -158,14 +163,20 @@ fn from_text(field: &Field, text: &str) -> Value {
     parsed.unwrap_or_else(|| text.into())
 }
 
+/// Returns the content type in lower case, without its parameters.
+fn media_type(headers: &HeaderMap) -> Result<String, Problem> {
+    let content_type = header_text(headers, header::CONTENT_TYPE.as_str())?.unwrap_or_default();
+    let media_type = content_type.split(';').next().unwrap_or_default();
+    Ok(media_type.trim().to_ascii_lowercase())
+}
+
 fn parse_body(headers: &HeaderMap, body: &[u8]) -> Result<Map<String, Value>, Problem> {
     if body.is_empty() {
         return Ok(Map::new());
     }
-    let content_type = header_text(headers, header::CONTENT_TYPE.as_str())?.unwrap_or_default();
-    let media_type = content_type.split(';').next().unwrap_or_default().trim();
-    if ![JSON, "application/merge-patch+json"].contains(&&*media_type.to_ascii_lowercase()) {
-        return Err(Problem::not_json());
+    if ![JSON, "application/merge-patch+json"].contains(&media_type(headers)?.as_str()) {
+        let why = "the body needs the header Content-Type: application/json";
+        return Err(Problem::wrong_media_type(why));
     }
     // Editors on Windows save a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
