@@ -441,6 +441,7 @@ def bad_bodies(site: Site) -> None:
         ("UTF-16", "/users", json.dumps(user).encode("utf-16"), 400, "body"),
         ("a lone surrogate", "/users", start + rb', "email": "\ud800"}', 400, "email"),
         ("a huge number", "/users", start + b', "attributes": {"title": 1e999}}', 400, "attributes"),
+        ("a duplicate key", "/users", start + b', "username": "other"}', 400, "username"),
         ("no body", "/users", b"", 400, "username"),
         ("a missing field", "/users", without(user, "full_name"), 400, "full_name"),
         ("a misspelled key", "/users", without(user, "password") | {"pasword": SECRET}, 400, "pasword"),

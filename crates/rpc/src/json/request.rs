@@ -2,13 +2,14 @@
 //!
 //! Each part is encoded by itself. Protobuf merges a nested message that occurs more than once.
 
-use std::collections::BTreeMap;
+use std::fmt;
 
 use http::{HeaderMap, Method, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use prost::Message as _;
 use prost_types::FieldMask;
 use quorid_directory::ObjectKind;
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value, value::RawValue};
 
 use super::{
@@ -181,7 +182,7 @@ fn parse_body(headers: &HeaderMap, body: &[u8]) -> Result<Map<String, Value>, Pr
     // Editors on Windows save a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     // The values are parsed one by one, so that an error in one of them names its key.
-    let members: BTreeMap<String, &RawValue> = serde_json::from_slice(body).map_err(|error| {
+    let Members(members) = serde_json::from_slice(body).map_err(|error| {
         // The text of a type error would quote the body, which may be a secret.
         let why = if error.is_data() {
             "expected a JSON object".to_owned()
@@ -190,11 +191,40 @@ fn parse_body(headers: &HeaderMap, body: &[u8]) -> Result<Map<String, Value>, Pr
         };
         Problem::invalid("body", &why)
     })?;
-    let parse = |(key, value): (String, &RawValue)| match serde_json::from_str(value.get()) {
-        Ok(value) => Ok((key, value)),
-        Err(error) => Err(Problem::invalid(&key, &format!("invalid JSON: {error}"))),
-    };
-    members.into_iter().map(parse).collect()
+    let mut json = Map::new();
+    for (key, value) in members {
+        if json.contains_key(&key) {
+            return Err(Problem::invalid(&key, "is given twice"));
+        }
+        let value = serde_json::from_str(value.get())
+            .map_err(|error| Problem::invalid(&key, &format!("invalid JSON: {error}")))?;
+        json.insert(key, value);
+    }
+    Ok(json)
+}
+
+/// The members of a JSON object. Unlike a map, it keeps duplicate keys.
+struct Members<'a>(Vec<(String, &'a RawValue)>);
+
+impl<'de> Deserialize<'de> for Members<'de> {
+    fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
+        json.deserialize_map(Self(Vec::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for Members<'de> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        while let Some(member) = map.next_entry()? {
+            self.0.push(member);
+        }
+        Ok(self)
+    }
 }
 
 fn put_headers(route: &Route, headers: &HeaderMap, message: &mut Vec<u8>) -> Result<(), Problem> {
