@@ -263,6 +263,17 @@ def round_trips(site: Site) -> None:
             check(f"{path}: patched with {what}", without(api.get(path), "lag_ms"), before)
         check(f"{path}: history", api.get("/changes?limit=1"), history)
 
+    for collection, name in [("users", "ana"), ("service-accounts", "backup"), ("groups", "engineers")]:
+        path = f"/{collection}/{name}"
+        before = api.get(path)
+        joined = before | {"groups": [*before["groups"], "another"]}
+        check_problem(f"{path}: another group", api.send("PATCH", path, joined), 400, "groups")
+        check(f"{path}: as in a list", api.send("PATCH", path, before | {"groups": []}).status, 200)
+    assert api.get("/users/ana")["groups"], "ana has no groups"
+    check_problem("no groups", api.send("PATCH", "/users/ana", {"groups": []}), 400, "groups")
+    member = {"username": "joiner", "full_name": "Joiner", "groups": ["staff"]}
+    check_problem("a new user's groups", api.send("POST", "/users", member), 400, "groups")
+
     before = api.get("/certificates")["acme"]
     progress = ("is_pending", "next_attempt_ms", "attempts", "error")
     after = api.call("PATCH", "/certificates/acme", before)

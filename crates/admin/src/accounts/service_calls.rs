@@ -18,13 +18,14 @@ use crate::{
 };
 
 const KIND: ObjectKind = ObjectKind::Service;
-const WRITABLE: [&str; 6] = [
+const MASK_FIELDS: [&str; 7] = [
     "name",
     "disabled",
     "password",
     "password_hash",
     "attributes",
     "assign_posix_number",
+    "groups",
 ];
 
 impl Call<'_> {
@@ -75,7 +76,7 @@ impl Call<'_> {
         self,
         request: UpdateServiceAccountRequest,
     ) -> CallResult<ServiceAccount> {
-        let mask = Mask::parse(request.update_mask, &WRITABLE)?;
+        let mask = Mask::parse(request.update_mask, &MASK_FIELDS)?;
         let patch = patch(request.service_account.unwrap_or_default(), &mask);
         let updated = self.update_resource(KIND, &request.name, patch, &request.request_id);
         let mut account = updated.await?.map(|shown| message(&shown));
@@ -101,6 +102,7 @@ fn patch(account: ServiceAccount, mask: &Mask) -> Patch {
         password_hash: mask.select("password_hash", account.password_hash),
         attributes: mask.select("attributes", account.attributes).flatten(),
         assign_posix_number: mask.select("assign_posix_number", account.assign_posix_number),
+        groups: mask.select("groups", account.groups),
         etag: account.etag,
     }
 }

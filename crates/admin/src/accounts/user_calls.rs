@@ -21,7 +21,7 @@ use crate::{
 };
 
 const KIND: ObjectKind = ObjectKind::User;
-const WRITABLE: [&str; 8] = [
+const MASK_FIELDS: [&str; 9] = [
     "username",
     "full_name",
     "email",
@@ -30,6 +30,7 @@ const WRITABLE: [&str; 8] = [
     "password_hash",
     "attributes",
     "assign_posix_number",
+    "groups",
 ];
 
 impl Call<'_> {
@@ -84,7 +85,7 @@ impl Call<'_> {
     }
 
     pub(crate) async fn update_user(self, request: UpdateUserRequest) -> CallResult<User> {
-        let mask = Mask::parse(request.update_mask, &WRITABLE)?;
+        let mask = Mask::parse(request.update_mask, &MASK_FIELDS)?;
         let patch = patch(request.user.unwrap_or_default(), &mask);
         let updated = self.update_resource(KIND, &request.name, patch, &request.request_id);
         let mut user = updated.await?.map(|shown| message(&shown));
@@ -148,6 +149,7 @@ fn patch(user: User, mask: &Mask) -> Patch {
         password_hash: mask.select("password_hash", user.password_hash),
         attributes: mask.select("attributes", user.attributes).flatten(),
         assign_posix_number: mask.select("assign_posix_number", user.assign_posix_number),
+        groups: mask.select("groups", user.groups),
         etag: user.etag,
     }
 }

@@ -18,7 +18,7 @@ use crate::{
 };
 
 const KIND: ObjectKind = ObjectKind::Group;
-const WRITABLE: [&str; 3] = ["name", "attributes", "assign_posix_number"];
+const MASK_FIELDS: [&str; 4] = ["name", "attributes", "assign_posix_number", "groups"];
 
 impl Call<'_> {
     pub(crate) async fn list_directory_groups(
@@ -63,7 +63,7 @@ impl Call<'_> {
         self,
         request: UpdateDirectoryGroupRequest,
     ) -> CallResult<DirectoryGroup> {
-        let mask = Mask::parse(request.update_mask, &WRITABLE)?;
+        let mask = Mask::parse(request.update_mask, &MASK_FIELDS)?;
         let patch = patch(request.group.unwrap_or_default(), &mask);
         let updated = self.update_resource(KIND, &request.name, patch, &request.request_id);
         let mut group = updated.await?.map(|shown| message(&shown));
@@ -85,6 +85,7 @@ fn patch(group: DirectoryGroup, mask: &Mask) -> Patch {
         names: vec![(GROUP_NAME, mask.select("name", group.name))],
         attributes: mask.select("attributes", group.attributes).flatten(),
         assign_posix_number: mask.select("assign_posix_number", group.assign_posix_number),
+        groups: mask.select("groups", group.groups),
         etag: group.etag,
         ..Patch::default()
     }

@@ -26,6 +26,8 @@ pub(crate) struct Patch {
     pub(crate) password_hash: Option<String>,
     pub(crate) attributes: Option<Struct>,
     pub(crate) assign_posix_number: Option<bool>,
+    /// Names of the object's groups. A request can repeat them, but not change them.
+    pub(crate) groups: Option<Vec<String>>,
     pub(crate) etag: String,
 }
 

@@ -1,5 +1,7 @@
 //! The calls that users, service accounts and groups share as typed resources.
 
+use std::collections::BTreeSet;
+
 use prost_types::Struct;
 use quorid_api::{AccountName, Reason, proto::ReadOptions};
 use quorid_directory::{
@@ -48,6 +50,7 @@ impl Call<'_> {
         request_id: &str,
     ) -> CallResult<VisibleObject> {
         let request = convert::request_id(request_id)?;
+        check_same_groups(patch.groups.as_deref().unwrap_or_default(), &[])?;
         let (password, verifier) = match patch.take_password()? {
             PasswordChange::Set(password) => (Some(password), None),
             PasswordChange::SetVerifier(hash) => (None, Some(hash)),
@@ -82,6 +85,15 @@ impl Call<'_> {
         let before = objects
             .before_request(self.caller, kind, &target, request)
             .await?;
+        if let Some(groups) = &patch.groups {
+            // The first attempt of this request may have renamed the object.
+            let id = ObjectSelector::from_id(kind, before.object.id);
+            let with_groups = true;
+            let stored = objects
+                .get(self.caller, &id, with_groups, ReadConsistency::Linearizable)
+                .await?;
+            check_same_groups(groups, &stored.value.groups)?;
+        }
         // A change without edits is still proposed, to check the permissions and the etag.
         let edits = patch.edits(&before.schema, Some(&before.object))?;
         let change = ChangeRequest {
@@ -159,6 +171,19 @@ pub(crate) fn wrong_kind(
             format!("`{name}` is a user, not a service account")
         }
     }))
+}
+
+/// Rejects a change of `groups`. If it were ignored, an admin would believe that a membership was
+/// added or removed.
+fn check_same_groups(given: &[String], stored: &[String]) -> Result<(), RequestError> {
+    if given.iter().collect::<BTreeSet<_>>() == stored.iter().collect::<BTreeSet<_>>() {
+        return Ok(());
+    }
+    Err(RequestError::Field {
+        field: "groups",
+        message: "`groups` is read-only; omit it, and change memberships at /groups/GROUP/members"
+            .to_owned(),
+    })
 }
 
 fn selector(kind: ObjectKind, name: &str) -> Result<ObjectSelector, RequestError> {
