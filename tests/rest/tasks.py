@@ -249,6 +249,12 @@ def migrate_realm(reader: Reader) -> None:
     preview = reader.post(f"{path}?dry_run=true", file).body
     created = {item["name"] for item in preview["plan"]["items"] if item["action"] == "create"}
     expect("the dry run lists new objects", created, {"shop", "buyers", "kim", "lee"})
+    items = {(item["action"], item["kind"], item["name"]): item["changes"] for item in preview["plan"]["items"]}
+    expect("a client is an app", ("create", "app", "shop") in items, True)
+    expect("a new group counts as created", (preview["groups"]["created"], preview["groups"]["updated"]), (1, 0))
+    expect(
+        "its members are listed", items["change", "group", "buyers"], [{"name": "members", "old": [], "new": ["kim"]}]
+    )
     objects = {"service": "shop", "group": "buyers", "user": "kim"}
     statuses = [cluster.attempt(kind, "show", name).returncode for kind, name in objects.items()]
     expect("it creates nothing", statuses, [3, 3, 3])

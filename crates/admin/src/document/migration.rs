@@ -56,6 +56,8 @@ const UNIQUE: [AttributeNumber; 4] = [CLIENT_ALIAS, SAML_ENTITY, MACHINE_SUBJECT
 /// Options for a run.
 #[derive(Clone, Copy)]
 pub struct Options {
+    /// The kind that the difference of a created or changed client has.
+    pub client_kind: &'static str,
     /// Whether objects that the source no longer has are deleted. Otherwise they are deactivated.
     pub deletes: bool,
     /// Whether client secrets below the usual length are kept.
@@ -455,6 +457,7 @@ impl<'a> Migration<'a> {
             Section::Clients => ("client", &site.clients[index].record),
             Section::Groups => ("group", &site.groups()[index].record),
         };
+        let client_kind = self.options.client_kind;
         let matched = self.match_mut(section, index);
         let name = matched.name.clone();
         // Messages call a group by its name in Quorid, and other records by their Keycloak names.
@@ -467,9 +470,8 @@ impl<'a> Migration<'a> {
         }
         let error = match result {
             Ok(changes) => {
-                // In the directory, a client is a service.
                 let label = if section == Section::Clients {
-                    kind.label()
+                    client_kind
                 } else {
                     label
                 };

@@ -83,6 +83,9 @@ pub trait Observer {
     /// Error of the interface.
     type Error;
 
+    /// The kind that the difference of a created or changed client has.
+    const CLIENT_KIND: &'static str;
+
     /// A group, a client or an identity provider was changed, or would be in a dry run.
     fn done(&mut self, difference: &Difference) -> Result<(), Self::Error>;
 
@@ -175,6 +178,7 @@ impl<F: ExportFile> RealmMigration<F> {
         // Plan, without changing anything. `migration` covers the groups, clients and identity
         // providers, `plan` the users, and `memberships` the users' groups.
         let site_options = Options {
+            client_kind: O::CLIENT_KIND,
             deletes: options.delete,
             allows_short_secrets: options.short_secrets,
             level: schema::feature_level(client).await?,

@@ -242,6 +242,8 @@ pub struct ImportResult {
     pub new_members: Vec<String>,
     /// Names of the fields that the import sets in this account or group.
     pub fields: Vec<String>,
+    /// For the group of a realm, the numbers of users who join and leave, as text.
+    pub member_summary: Option<String>,
     /// Attributes of the imported account or group, except a POSIX number that the server assigns.
     /// Empty if the import does not change the object.
     pub attributes: Vec<Attribute>,
@@ -264,6 +266,7 @@ impl ImportResult {
             members_added: 0,
             new_members: Vec::new(),
             fields,
+            member_summary: None,
             attributes: Vec::new(),
             content: 0,
             warning: None,
@@ -277,6 +280,16 @@ impl ImportResult {
         }
         let effect = Effect::new(is_new, !fields.is_empty());
         Self::new(effect, format!("{GROUP}{name}"), fields)
+    }
+
+    /// The changes as the command line lists them.
+    #[must_use]
+    pub fn shown_fields(&self) -> &[String] {
+        if self.member_summary.is_some() {
+            self.member_summary.as_slice()
+        } else {
+            &self.fields
+        }
     }
 
     /// Notes that this group gets a member.

@@ -1,5 +1,7 @@
 //! Collects the results of an import for the API's response, in bounded memory.
 
+use std::collections::BTreeSet;
+
 use quorid_api::{
     AccountName, Reason,
     proto::{ImportCounts, ImportProblem, ImportReport, Plan, PlanItem, SourceRun},
@@ -30,6 +32,8 @@ pub(super) struct Collector {
     ignored_columns: Vec<String>,
     totals: Totals,
     members_added: u64,
+    /// Names of the groups of a realm that users join or leave.
+    realm_groups: BTreeSet<String>,
     /// The users who lose or regain access.
     access_changes: FirstEntries<PlanItem>,
     group_changes: FirstEntries<PlanItem>,
@@ -56,6 +60,7 @@ impl Collector {
             ignored_columns: survey.ignored,
             totals: Totals::default(),
             members_added: 0,
+            realm_groups: BTreeSet::new(),
             access_changes: FirstEntries::default(),
             group_changes: FirstEntries::default(),
             user_changes: FirstEntries::default(),
@@ -66,6 +71,22 @@ impl Collector {
             to_invite: invites.then(Vec::new),
             invited: 0,
         }
+    }
+
+    /// Counts each group of a realm once, although its own changes are in `items` and those of its
+    /// members were collected here.
+    pub(super) fn count_realm_groups(&mut self, items: &[PlanItem]) {
+        let mut created = BTreeSet::new();
+        for item in items.iter().filter(|item| item.kind == "group") {
+            if item.action == Action::Create.verb() {
+                created.insert(item.name.clone());
+            } else if item.action != Action::Delete.verb() {
+                self.realm_groups.insert(item.name.clone());
+            }
+        }
+        let counts = self.totals.groups.get_or_insert_default();
+        counts.created = created.len() as u64;
+        counts.updated = self.realm_groups.difference(&created).count() as u64;
     }
 
     /// Builds the response. It is an error unless every valid line was applied, so that a script
@@ -157,6 +178,10 @@ impl Report for Collector {
     fn done(&mut self, position: FilePosition, object: ImportResult) -> Result {
         self.totals.count(position.line, object.effect);
         self.members_added += object.members_added as u64;
+        if object.member_summary.is_some() {
+            let name = object.name.strip_prefix(GROUP);
+            self.realm_groups.extend(name.map(str::to_owned));
+        }
         let action = match object.effect {
             Effect::Created => Action::Create,
             Effect::Updated => Action::Change,

@@ -79,6 +79,7 @@ impl Call<'_> {
         let now = UNIX_EPOCH + Duration::from_millis(self.frontend.clock.now().0);
         let result =
             Box::pin(migration.run(&mut import, columns, now, &mut plan, &mut report)).await;
+        report.count_realm_groups(&plan.items);
         let is_dry_run = import.client.is_dry_run();
         let mut report = report.into_report().finish(result.err(), is_dry_run)?;
         let users = report.plan.take().unwrap_or_default();
@@ -105,6 +106,8 @@ impl ExportFile for Bytes {
 
 impl Observer for Plan {
     type Error = Error;
+
+    const CLIENT_KIND: &'static str = "app";
 
     fn done(&mut self, difference: &Difference) -> Result {
         self.items.push(difference.into());

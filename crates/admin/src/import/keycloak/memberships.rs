@@ -149,13 +149,17 @@ impl Memberships {
             remove(&group, users, client).await?;
         }
         for index in 0..targets.len() {
-            let joined = self.joining.get(&index).map_or(0, Vec::len);
+            let rows = self.joining.remove(&index).unwrap_or_default();
+            let joined = rows.len();
             let left = self.left.get(&index).copied().unwrap_or_default();
             if joined + left > 0 {
                 let name = format!("{GROUP}{}", migration.group_name(index));
-                let fields = vec![format!("{joined} join, {left} leave")];
+                let fields = vec!["members".to_owned()];
                 let mut result = ImportResult::new(Effect::Updated, name, fields);
-                result.members_added = joined;
+                result.member_summary = Some(format!("{joined} join, {left} leave"));
+                for row in rows {
+                    result.add_member(plan.username(row));
+                }
                 report.record(NO_LINE, result)?;
             }
         }

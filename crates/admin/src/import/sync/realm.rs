@@ -227,4 +227,10 @@ impl RealmPlan {
             None => Some(self.plan.rows[row].name.clone()),
         }
     }
+
+    /// The username that the user in this row has after the run.
+    #[must_use]
+    pub fn username(&self, row: usize) -> &str {
+        &self.plan.rows[row].name
+    }
 }

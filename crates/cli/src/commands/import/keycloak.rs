@@ -114,6 +114,8 @@ struct RealmPrinter<'a> {
 impl Observer for RealmPrinter<'_> {
     type Error = CommandFailure;
 
+    const CLIENT_KIND: &'static str = "service";
+
     fn done(&mut self, difference: &Difference) -> CommandResult {
         if self.is_dry_run {
             show_planned(difference, self.context)?;

@@ -356,7 +356,7 @@ impl Report for ImportReporter {
                     Effect::Updated => "update",
                     Effect::Unchanged => "none",
                 },
-                "fields": object.fields,
+                "fields": object.shown_fields(),
             }))?
         } else {
             planned_text(self.unit, position.line, &object)
@@ -491,7 +491,7 @@ struct ReportLine {
 }
 
 fn planned_text(unit: Noun, number: u64, object: &ImportResult) -> String {
-    let fields = object.fields.join(", ");
+    let fields = object.shown_fields().join(", ");
     let what = match object.effect {
         Effect::Created => format!("would be created with {fields}"),
         Effect::Updated => format!("would be updated: {fields}"),
