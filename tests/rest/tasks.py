@@ -197,6 +197,9 @@ def import_and_export(reader: Reader) -> None:
     [report] = reader.follow("import")
     expect("the HR file is imported", (report["users"]["created"], report["rejected_count"]), (3, 0))
     expect("its columns are mapped", reader.get("/users/zoe.lima@example.org")["full_name"], "Zoë Lima")
+    [line] = reader.post("/imports", b'[{"username": "j", "password": "x", "hunter2": 1}]').body["rejected"]
+    shown = [text in line["message"] for text in ("hunter2", "; map them (")]
+    expect("a file with passwords is not quoted, but the advice is complete", shown, [False, True])
 
     reader.follow("export")
     apps = {app["name"] for app in tomllib.loads((reader.folder / "export.toml").read_text())["app"]}
@@ -243,6 +246,7 @@ def migrate_realm(reader: Reader) -> None:
     expect_rejected(reader, path, file[:-10], "file")
     expect_rejected(reader, f"{path}?realm=other", file, "realm")
     expect_rejected(reader, f"{path}?map=phone", file, "map")
+    expect("a missing field is named", "'realm'" in reader.post(path, {"x": 1}).body["detail"], True)
     misplaced = reader.post(path, {**realm, "users": [{"credentials": secret}]})
     expect("an error quotes no secret", (misplaced.status, secret in str(misplaced.body)), (400, False))
 

@@ -826,10 +826,11 @@ const OTHERS_LISTED_MAX: usize = 100;
 pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     let names = not_recognised(what, unknown);
     let Some(name) = unknown.iter().find(|column| may_limit_logins(column)) else {
+        // The advice has no backticks and no name from the file, because the API hides quoted text
+        // for a file with passwords.
         return format!(
-            "{names}; map them (--map '{}=FIELD', with a field from `quorid schema list`) or ignore them (--ignore, \
-             --ignore-others)",
-            unknown[0]
+            "{names}; map them (--map 'NAME=FIELD', with a field from 'quorid schema list') or ignore them \
+             (--ignore, --ignore-others)"
         );
     };
     if may_be_end_date(name) {

@@ -123,7 +123,8 @@ impl<'de> Visitor<'de> for &mut Reader<'_, '_> {
             }
         }
         if realm.name.is_empty() {
-            return Err(A::Error::missing_field("realm"));
+            // `missing_field` would add backticks, and the API hides quoted text.
+            return Err(A::Error::custom("the field 'realm' is missing"));
         }
         self.realms.push(realm);
         Ok(())
