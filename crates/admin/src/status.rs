@@ -9,7 +9,8 @@ use std::{collections::HashMap, time::Duration};
 use quorid_api::{Reason, SHORT_PAGE};
 use quorid_directory::{
     InvalidAttributeDefinition, InvalidIdempotencyKey, InvalidNameReason, InvalidRequestId,
-    InvalidSearchFilter, InvalidSetting, InvalidTokenId, UnknownAttributeError, ValueError,
+    InvalidSearchFilter, InvalidSetting, InvalidTokenId, Rejection, TokenScope,
+    UnknownAttributeError, ValueError, admin_api::WRITE_SCOPE,
 };
 use quorid_frontend::links::NO_SMTP_SERVER;
 use quorid_oidc::InvalidOidcIssuerUrl;
@@ -244,6 +245,16 @@ impl CallError {
         Self(busy(message.to_owned()))
     }
 
+    /// Replaces the message of an error whose general wording does not fit the call.
+    pub(crate) fn with_message(self, message: String) -> Self {
+        Self(Status::with_error_details_and_metadata(
+            self.0.code(),
+            message,
+            self.0.get_error_details(),
+            self.0.metadata().clone(),
+        ))
+    }
+
     /// Adds entries to the metadata of an error that has a reason.
     pub(crate) fn with_metadata(
         self,
@@ -341,7 +352,19 @@ impl From<ServiceError> for CallError {
 
 /// Converts an error of the service to a gRPC error.
 pub fn to_status(error: ServiceError) -> Status {
-    let message = error.to_string();
+    let message = if let ServiceError::Rejected {
+        rejection: Rejection::OutOfScope {
+            needed: Some(TokenScope::Write),
+        },
+        ..
+    } = &error
+    {
+        format!(
+            "this requires an API token with the scope `write`, or an access token with `{WRITE_SCOPE}`"
+        )
+    } else {
+        error.to_string()
+    };
     let info = match &error {
         ServiceError::Rejected {
             rejection,

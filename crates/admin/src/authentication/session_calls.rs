@@ -3,12 +3,13 @@
 use quorid_api::proto::{
     ListSessionsRequest, ListSessionsResponse, RevokeAllSessionsRequest, RevokeSessionRequest,
 };
-use quorid_directory::TokenSelector;
+use quorid_directory::{Rejection, TokenSelector};
+use quorid_service::ServiceError;
 
 use crate::{
     call::{Call, CallResult},
     convert,
-    status::RequestError,
+    status::{CallError, RequestError},
 };
 
 impl Call<'_> {
@@ -30,9 +31,23 @@ impl Call<'_> {
         let session = request.id.parse().map_err(RequestError::TokenId)?;
         let id = convert::request_id(&request.request_id)?;
         let sessions = self.service.sessions();
-        Ok(sessions
-            .revoke_login(self.caller, &user, session, id)
-            .await?)
+        let revoked = sessions.revoke_login(self.caller, &user, session, id).await;
+        revoked.map_err(|error| {
+            let is_missing = matches!(
+                error,
+                ServiceError::Rejected {
+                    rejection: Rejection::TokenNotFound { .. },
+                    ..
+                }
+            );
+            let error = CallError::from(error);
+            if !is_missing {
+                return error;
+            }
+            error.with_message(format!(
+                "the user has no session {session}; it may have been revoked already"
+            ))
+        })
     }
 
     pub(crate) async fn revoke_all_sessions(

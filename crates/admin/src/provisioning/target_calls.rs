@@ -278,7 +278,9 @@ fn check_destination(
         Protocol::Webhook if !sets_header && !stored.header_fingerprint.is_empty() => "header",
         Protocol::Scim | Protocol::Webhook => return Ok(()),
     };
-    let why = format!("the {missing} is missing; send it again when you change the host of a URL");
+    let why = format!(
+        "the {missing} is missing; send it again when you change the scheme, host or port of a URL"
+    );
     Err(CallError::invalid_setting(missing, why))
 }
 

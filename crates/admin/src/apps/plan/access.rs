@@ -74,7 +74,7 @@ pub(super) fn resolve(
                 Mode::Add => "--group GROUP, or --everybody",
                 Mode::Replace | Mode::Whole => FILE_HINT,
             };
-            let why = format!("specify who has access to `{name}`: groups, or everyone");
+            let why = format!("specify who has access to `{name}`: groups, or everybody");
             return Err(Error::invalid(why).with_field("groups").hint(hint));
         }
         RequestedAccess::Groups | RequestedAccess::Omitted | RequestedAccess::ExplicitOpenTo => {}
