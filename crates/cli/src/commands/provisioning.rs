@@ -112,7 +112,7 @@ pub(crate) enum ProvisioningCommand {
     /// Lists users whose account in the app is not managed by Quorid
     #[command(after_help = EXISTING_EXAMPLES)]
     Existing(ClientArgs<AppArgs>),
-    /// Tests an endpoint (read-only), and lists unsupported features
+    /// Tests an endpoint with reads and no-op PATCHes, and lists unsupported features
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<Selection>),
     /// Pauses provisioning to an app
