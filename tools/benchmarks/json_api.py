@@ -44,8 +44,8 @@ class Read:
 
 
 READS = [
-    Read("one user", f"/users/{login_name(0)}", "Directory/GetUser", {1: login_name(0)}),
-    Read("one group", "/groups/staff", "Directory/GetDirectoryGroup", {1: "staff"}),
+    Read("one user", f"/users/{login_name(0)}", "Directory/GetUser", {1: f"accounts/login:{login_name(0)}"}),
+    Read("one group", "/groups/staff", "Directory/GetDirectoryGroup", {1: "groups/name:staff"}),
     Read(f"{PAGE_SIZE} users", f"/users?limit={PAGE_SIZE}", "Directory/ListUsers", {1: PAGE_SIZE}),
     Read(
         f"{PAGE_SIZE} members",

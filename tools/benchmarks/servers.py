@@ -12,8 +12,8 @@ from tokens import processor_s
 
 from testkit import Cluster, wait_for
 
-# Servers are idle if each uses less than this share of a core, for as long as their background tasks pause.
-IDLE_SHARE = 0.05
+# Servers are idle if they use less than this share of a core each, for `IDLE_S`. Heartbeats never stop.
+IDLE_SHARE = 0.15
 IDLE_S = 1.2
 
 
@@ -46,4 +46,4 @@ def wait_until_idle(cluster: Cluster) -> None:
         time.sleep(IDLE_S)
         return cpu_s(cluster) - before_s < IDLE_SHARE * IDLE_S * len(cluster.pids)
 
-    wait_for(is_idle, "idle servers", patience_s=1200)
+    wait_for(is_idle, "idle servers", patience_s=600)
