@@ -163,7 +163,7 @@ fn every_message_is_used() {
 #[test]
 fn every_id_in_the_source_has_a_message() {
     /// Literals that only look like ids.
-    const OTHERS: [&str; 1] = ["time-zones"];
+    const OTHERS: [&str; 3] = ["logout-uri", "time-zone", "time-zones"];
 
     let (source, english) = (source(), messages(Language::ENGLISH));
     let topics = catalogue(Language::ENGLISH);
