@@ -3,8 +3,8 @@
 use quorid_directory::{
     AttributeEdit, AttributeNumber, ChangeAuthor, ChangeMetadata, ClearTextPassword, ClientAddress,
     CommonName, DirectoryObject, EditAction, GroupMemberEdits, LOGIN_NAME, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal, RequestId,
-    Revision, Schema, StoredHash, Time, TokenId, TokenPurpose, Username,
+    ObjectSelector, PasswordAction, PresentedToken, Principal, RequestId, Revision, Schema,
+    StoredHash, Time, TokenId, TokenPurpose, Username,
 };
 use quorid_node::{ForwardedCall, Freshness, IfNotLeader};
 use quorid_oidc::SecretFromOauthClient;
@@ -468,11 +468,11 @@ impl VisibleObject {
         ];
         let references = self.object.references(&self.schema);
         for (attribute, id) in references.take(REFERENCED_MAX) {
-            if let Some(account) = view.object(&id)? {
+            if let Some(login_name) = view.name_of(&id)? {
                 self.referenced.push(ReferencedAccount {
                     attribute,
                     id,
-                    login_name: account.name().to_owned(),
+                    login_name,
                 });
             }
         }

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     DirectoryObject, GroupMembership, MEMBER_RULE, ObjectId, ObjectKind, ObjectSelector,
-    ObjectView as _, Origin, Time, origins_of,
+    ObjectView as _, Origin, StateView as _, Time, origins_of,
 };
 
 use super::Groups;
@@ -135,12 +135,43 @@ impl Page {
     ) -> Result<(), ServiceError> {
         // As in `Reader::origins`, which reads the group again for each member.
         let shows_origins = reader.shows(group, MEMBER_RULE);
-        for &GroupMembership { kind, member, .. } in memberships {
-            let end = reader.membership_end(&group.id, &member)?;
-            let origins = if shows_origins {
-                origins_of(&reader.view, group, kind, &member)?
+        for same_kind in memberships.chunk_by(|one, other| one.kind == other.kind) {
+            if !shows_origins {
+                self.add(reader, index, same_kind, &[])?;
+                continue;
+            }
+            let ids = same_kind[0].member..=same_kind[same_kind.len() - 1].member;
+            let stored = reader.view.stored_origins_in(&group.id, ids)?;
+            let is_alike = |one: &GroupMembership, other: &GroupMembership| {
+                stored.get(&one.member) == stored.get(&other.member)
+            };
+            for alike in same_kind.chunk_by(is_alike) {
+                let origins = origins_of(&reader.view, group, alike[0].kind, &alike[0].member)?;
+                self.add(reader, index, alike, &origins)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds members who all have these origins.
+    fn add(
+        &mut self,
+        reader: &Reader,
+        index: u32,
+        memberships: &[GroupMembership],
+        origins: &[Origin],
+    ) -> Result<(), ServiceError> {
+        let has_ends = reader.view.has_membership_ends()?;
+        for &GroupMembership {
+            group,
+            kind,
+            member,
+        } in memberships
+        {
+            let end = if has_ends {
+                reader.membership_end(&group, &member)?
             } else {
-                Vec::new()
+                None
             };
             self.bytes += size_of::<ObjectId>();
             if let Some(run) = self.runs.last_mut()
@@ -157,7 +188,7 @@ impl Page {
                 kind,
                 ids: vec![member],
                 end,
-                origins,
+                origins: origins.to_vec(),
             });
         }
         Ok(())

@@ -365,6 +365,11 @@ impl ReadView {
         all_groups_of(member, |id| self.groups_of(id))
     }
 
+    /// The username of an account or the name of a group; `None` if there is no such object.
+    pub fn name_of(&self, id: &ObjectId) -> Result<Option<String>, Fault> {
+        object::name_of(&*self.rows, id)
+    }
+
     /// The text of a required attribute of an object; `None` if there is no such object.
     pub fn text_of(
         &self,

@@ -2,12 +2,15 @@
 //! manual change, the rule of the group, an identity provider or a source. A membership may have
 //! several.
 
+use std::{collections::BTreeMap, ops::RangeInclusive};
+
 use quorid_directory::{GroupMembership, ObjectId, Origin, SourceMembers};
 use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};
 
 use crate::{
+    ReadView,
     codec::{ProtobufFieldCodec, stored_struct},
-    field::ensure_valid,
+    field::{ensure_valid, object_id},
     proto, table,
 };
 
@@ -27,6 +30,34 @@ pub(crate) fn find(
 ) -> Result<Vec<Origin>, Fault> {
     let found = rows.get(&TABLE, &key(group, member), decode)?;
     Ok(found.unwrap_or_default())
+}
+
+impl ReadView {
+    /// The stored origins of a group's members in a range of IDs, by member. One scan costs much
+    /// less than a lookup for each member.
+    pub fn stored_origins_in(
+        &self,
+        group: &ObjectId,
+        members: RangeInclusive<ObjectId>,
+    ) -> Result<BTreeMap<ObjectId, Vec<Origin>>, Fault> {
+        let mut origins = BTreeMap::new();
+        let first = *members.start();
+        let of_first = find(self.rows(), group, &first)?;
+        if !of_first.is_empty() {
+            origins.insert(first, of_first);
+        }
+        let last = key(group, members.end());
+        // The scan begins after its key.
+        self.rows()
+            .scan(&TABLE, Some(&key(group, &first)), |key, value| {
+                if key > last.as_slice() {
+                    return Ok(false);
+                }
+                origins.insert(object_id(&key[group.as_bytes().len()..])?, decode(value)?);
+                Ok(true)
+            })?;
+        Ok(origins)
+    }
 }
 
 pub(crate) fn set(

@@ -8,11 +8,11 @@ use std::{
 
 use prost::{
     DecodeError, Message as _,
-    encoding::{DecodeContext, decode_key, skip_field},
+    encoding::{DecodeContext, decode_key, decode_varint, skip_field, uint32},
 };
 use quorid_directory::{
     AttributeLabel, AttributeNumber, AttributeValue, ChangeAuthor, ChangeMetadata, DirectoryObject,
-    GROUP_NAME, ObjectId, ObjectSelector, Schema,
+    GROUP_NAME, LOGIN_NAME, ObjectId, ObjectSelector, Schema,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTableReader, TableKeyValueTypes, TableWriteBatch,
@@ -30,6 +30,9 @@ use crate::{
 /// `Object`.
 pub(crate) const TABLE: Table<ObjectId, DirectoryObject> =
     Table::new(3, "objects", decode, check_row).with_shape(TableKeyValueTypes::IdToBytes);
+
+/// Number of the field `attributes` in a stored object.
+const ATTRIBUTES_FIELD: u32 = 7;
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let object = decode(value)?;
@@ -74,7 +77,7 @@ pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>,
     Ok(accounts)
 }
 
-/// The texts of some attributes of an object; `None` if there is no such object. Decodes only the
+/// The texts of some attributes of an object; `None` if there is no such object. Decodes only these
 /// attributes, because the groups of an account are read in this way, and an account may be in a
 /// thousand groups.
 pub(crate) fn texts_of<const N: usize>(
@@ -83,7 +86,7 @@ pub(crate) fn texts_of<const N: usize>(
     attributes: [AttributeNumber; N],
 ) -> Result<Option<[Vec<String>; N]>, Fault> {
     rows.get(&TABLE.raw, id.as_bytes(), |bytes| {
-        let message = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
+        let message = decode_attributes(bytes, &attributes).or_fault("reading a stored object")?;
         let mut texts = [const { Vec::new() }; N];
         for stored in message.attributes {
             let number = AttributeNumber(stored.number);
@@ -99,6 +102,47 @@ pub(crate) fn texts_of<const N: usize>(
         }
         Ok(texts)
     })
+}
+
+/// Decodes the attributes of an object that have one of these numbers, and skips all other fields.
+fn decode_attributes(
+    mut encoded: &[u8],
+    numbers: &[AttributeNumber],
+) -> Result<proto::ObjectAttributes, DecodeError> {
+    let mut message = proto::ObjectAttributes::default();
+    while !encoded.is_empty() {
+        let start = encoded;
+        let (field, wire_type) = decode_key(&mut encoded)?;
+        let content = encoded;
+        skip_field(wire_type, field, &mut encoded, DecodeContext::default())?;
+        if field == ATTRIBUTES_FIELD && numbers.contains(&attribute_number(content)?) {
+            message.merge(&start[..start.len() - encoded.len()])?;
+        }
+    }
+    Ok(message)
+}
+
+/// The number of an encoded attribute that begins with its length. `prost` puts the number first,
+/// and omits it if it is 0.
+fn attribute_number(mut encoded: &[u8]) -> Result<AttributeNumber, DecodeError> {
+    const NUMBER_FIELD: u32 = 1;
+    let mut number = 0;
+    if decode_varint(&mut encoded)? > 0
+        && let (NUMBER_FIELD, wire_type) = decode_key(&mut encoded)?
+    {
+        let context = DecodeContext::default();
+        uint32::merge(wire_type, &mut number, &mut encoded, context)?;
+    }
+    Ok(AttributeNumber(number))
+}
+
+/// The username of an account or the name of a group; `None` if there is no such object.
+pub(crate) fn name_of(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+) -> Result<Option<String>, Fault> {
+    let names = texts_of(rows, id, [LOGIN_NAME, GROUP_NAME])?;
+    Ok(names.and_then(|names| names.into_iter().flatten().next()))
 }
 
 /// The text of a required attribute of an object; `None` if there is no such object.
@@ -290,7 +334,6 @@ pub(crate) fn encode(object: &DirectoryObject) -> Vec<u8> {
 /// the order of their numbers, so this omits the version and the stamps, which every change
 /// updates.
 fn attributes_suffix(mut encoded: &[u8]) -> Result<&[u8], DecodeError> {
-    const ATTRIBUTES_FIELD: u32 = 7;
     while !encoded.is_empty() {
         let mut rest = encoded;
         let (field, wire_type) = decode_key(&mut rest)?;

@@ -140,10 +140,11 @@ pub(super) fn is_same_number(one: &str, other: &str) -> bool {
 /// that it compares as unchanged.
 pub(super) fn keep_references(
     snapshot: &Snapshot,
-    schema: &Schema,
+    writer: &Writer,
     account: &Account,
     record: &mut ParsedAccount,
 ) {
+    let Writer { schema, source, .. } = writer;
     let references = record.attributes.iter_mut();
     for reference in references.filter(|attribute| is_reference(schema, attribute)) {
         // Only a single value in both the record and the account is compared.
@@ -162,9 +163,17 @@ pub(super) fn keep_references(
         let Some(&index) = id.parse().ok().and_then(|id: Uuid| snapshot.by_id.get(&id)) else {
             continue;
         };
-        let target = snapshot.account(index);
-        let mut known = values(&target.attributes, &attribute).iter();
-        if known.any(|known| known.eq_ignore_ascii_case(value.trim())) {
+        let value = value.trim();
+        // A file's keys are its employee numbers, so the index saves unpacking the account.
+        let is_key = source.mode == Mode::Sync
+            && attribute == EMPLOYEE_NUMBER
+            && snapshot.by_key.get(&*value.to_ascii_lowercase()) == Some(&index);
+        let has_value = || {
+            let target = snapshot.account(index);
+            let mut known = values(&target.attributes, &attribute).iter();
+            known.any(|known| known.eq_ignore_ascii_case(value))
+        };
+        if is_key || has_value() {
             alias.clone_from(id);
         }
     }

@@ -357,7 +357,7 @@ impl Planner {
         let join_check = self
             .privileged_groups(row, &record)
             .try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
-        matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
+        matching::keep_references(&self.snapshot, &self.writer, account, &mut record);
         match (join_check, adoption) {
             (Ok(()), Ok(())) => self.compare_values(matched, record, status, had_derived_name),
             // A record that would join a privileged group is rejected, but still revokes access.
