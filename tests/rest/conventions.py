@@ -268,9 +268,15 @@ def round_trips(site: Site) -> None:
         before = api.get(path)
         joined = before | {"groups": [*before["groups"], "another"]}
         check_problem(f"{path}: another group", api.send("PATCH", path, joined), 400, "groups")
-        check(f"{path}: as in a list", api.send("PATCH", path, before | {"groups": []}).status, 200)
-    assert api.get("/users/ana")["groups"], "ana has no groups"
-    check_problem("no groups", api.send("PATCH", "/users/ana", {"groups": []}), 400, "groups")
+    ana = api.get("/users/ana")
+    assert ana["groups"], "ana has no groups"
+    check_problem("no groups", api.send("PATCH", "/users/ana", ana | {"groups": []}), 400, "groups")
+    mover = api.call("POST", "/users", {"username": "mover", "full_name": "Mover"}) | {"full_name": "Moved"}
+    key = {"Idempotency-Key": "move"}
+    check("the first attempt", api.send("PATCH", "/users/mover", mover, headers=key).status, 200)
+    api.call("POST", "/groups/engineers/members", {"members": ["mover"]})
+    check("a retry after a new membership", api.send("PATCH", "/users/mover", mover, headers=key).status, 200)
+    api.call("DELETE", "/users/mover")
     member = {"username": "joiner", "full_name": "Joiner", "groups": ["staff"]}
     check_problem("a new user's groups", api.send("POST", "/users", member), 400, "groups")
 

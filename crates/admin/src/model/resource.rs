@@ -85,8 +85,10 @@ impl Call<'_> {
         let before = objects
             .before_request(self.caller, kind, &target, request)
             .await?;
-        if let Some(groups) = &patch.groups {
-            // The first attempt of this request may have renamed the object.
+        // A retry gets its first result, although the memberships may have changed since.
+        if let Some(groups) = &patch.groups
+            && !self.service.is_key_used(self.caller, request).await?
+        {
             let id = ObjectSelector::from_id(kind, before.object.id);
             let with_groups = true;
             let stored = objects

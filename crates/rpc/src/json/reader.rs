@@ -60,7 +60,7 @@ impl Reader {
         let mut encoded = Vec::new();
         let mut chosen: Vec<&Field> = Vec::new();
         for field in &object.fields {
-            if field.rule.hidden || (field.rule.output && !is_compared(field, json)) {
+            if field.rule.hidden || (field.rule.output && !field.rule.compared) {
                 continue;
             }
             let path = format!("{prefix}{}", field.proto_name);
@@ -173,14 +173,6 @@ impl Reader {
         put_bytes(number, &bytes, encoded);
         Ok(())
     }
-}
-
-/// Whether the call gets a read-only list, to check that the request does not change it. Most
-/// responses leave such a list empty, so an empty one counts only in a body without an ID.
-fn is_compared(field: &Field, json: &Map<String, Value>) -> bool {
-    let items = json.get(&field.key).and_then(Value::as_array);
-    let may_be_unfilled = json.contains_key("id") && items.is_some_and(Vec::is_empty);
-    field.rule.compared && !may_be_unfilled
 }
 
 fn members(json: Value) -> Result<Map<String, Value>, Problem> {
