@@ -209,12 +209,7 @@ fn step(
     // them here.
     let is_erased = operation.request.request().is_some()
         && matches!(&operation.answer, TestClientResponse::Account { account, .. } if *account == account.erased());
-    // The rejection of a request with an idempotency key is not stored. So an earlier attempt that
-    // was delayed in the network can still take effect after it.
-    let key = operation.request.request().filter(RequestId::is_key);
-    let is_applied_late = matches!(operation.answer, TestClientResponse::Rejected { .. })
-        && key.and_then(effect).is_some();
-    let answer = if is_erased || is_applied_late {
+    let answer = if is_erased {
         &TestClientResponse::Unavailable { unknown: true }
     } else {
         &operation.answer

@@ -36,9 +36,6 @@ const PASSWORD: &str = PASSWORDS[0];
 /// often gives up without knowing the outcome.
 const PATIENCE_MS: &[u64] = &[120, 400, 1500, 4000];
 
-/// Share of an admin's changes that have an idempotency key instead of a UUID, in percent.
-const KEY_PERCENT: u64 = 25;
-
 /// Environment of a test client: clocks, and the record of its operations. The simulation and the
 /// fault tests of real servers implement it.
 pub trait TestClientEnvironment {
@@ -207,7 +204,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
             self.cell = cell;
             self.ids.clear();
         }
-        let request = self.request_id_or_key();
+        let request = self.request_id();
         if self.habits.as_admin && self.chance.percent(40) {
             return self.choose_admin_request(request);
         }
@@ -434,16 +431,6 @@ impl<W: TestClientEnvironment> TestClient<W> {
     /// Creates a request id in the format of the client library, but from the seed.
     fn request_id(&mut self) -> RequestId {
         RequestId::new(Revision(self.revision), self.chance.next())
-    }
-
-    /// Like [`request_id`](Self::request_id), but sometimes the id of an idempotency key. It must
-    /// not be used to change a password: the retry is rejected if the password has changed again.
-    fn request_id_or_key(&mut self) -> RequestId {
-        let id = self.request_id();
-        if self.habits.as_admin && self.chance.percent(KEY_PERCENT) {
-            return RequestId::from_key(&id.to_string()).expect("a UUID is short enough for a key");
-        }
-        id
     }
 
     /// Returns the request for a retry. It equals the first request, unless a planted bug changes
