@@ -7,7 +7,7 @@
 mod changes;
 mod deleted;
 mod factors;
-pub mod free_json;
+pub(crate) mod free_json;
 mod groups;
 pub(crate) mod pages;
 mod schema;

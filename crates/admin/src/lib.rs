@@ -27,6 +27,7 @@ pub mod fuzzing;
 pub mod groups;
 pub mod history;
 pub mod import;
+pub mod json;
 mod local;
 pub mod methods;
 pub mod model;
@@ -42,7 +43,7 @@ pub mod status;
 pub use self::{
     change::Change,
     cluster::invitation_calls::shared_email,
-    convert::{change as change_message, free_json},
+    convert::change as change_message,
     error::{Error, ErrorKind, Result},
     files::{Files, Pasted, trim_secret},
     local::client,

@@ -13,12 +13,9 @@ mod forward;
 pub mod fuzzing;
 mod openapi;
 mod problem;
-mod reader;
 mod request;
 mod routes;
-mod shape;
 mod warnings;
-mod writer;
 
 use std::{sync::Arc, time::Duration};
 
@@ -33,6 +30,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, header, request::Parts};
 use quorid_admin::{
     call::{Call, REVISION_HEADER},
     forward::call_anywhere,
+    json::writer::{self, Message},
     status,
 };
 use quorid_frontend::{
@@ -46,13 +44,10 @@ use quorid_service::{IfNotLeader, Interface, ReadConsistency};
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
+use self::routes::{Reply, Route};
 pub use self::{
     forward::serve_forwarded_calls, openapi::DOCUMENT as OPENAPI, problem::Problem,
     routes::list as routes,
-};
-use self::{
-    routes::{Reply, Route},
-    writer::Message,
 };
 use crate::limits;
 

@@ -22,7 +22,7 @@ pub(crate) fn to_json(value: Value) -> Json {
 }
 
 /// Converts JSON to a protobuf value. Integers above 2^53 are rounded.
-pub fn to_value(json: Json) -> Value {
+pub(crate) fn to_value(json: Json) -> Value {
     let kind = match json {
         Json::Null => Kind::NullValue(0),
         Json::Bool(flag) => Kind::BoolValue(flag),
@@ -35,14 +35,14 @@ pub fn to_value(json: Json) -> Value {
 }
 
 /// Like [`to_value`], for an array.
-pub fn to_list(values: Vec<Json>) -> ListValue {
+pub(crate) fn to_list(values: Vec<Json>) -> ListValue {
     ListValue {
         values: values.into_iter().map(to_value).collect(),
     }
 }
 
 /// Like [`to_value`], for an object.
-pub fn to_struct(fields: Map<String, Json>) -> Struct {
+pub(crate) fn to_struct(fields: Map<String, Json>) -> Struct {
     let fields = fields.into_iter();
     Struct {
         fields: fields.map(|(key, json)| (key, to_value(json))).collect(),

@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 use heck::ToSnakeCase as _;
 use http::Method;
+use quorid_admin::json::shape::{Count, Field, Object, Shape, openapi_name};
 use serde_json::{Map, Value, json};
 
 use super::{
     JSON, PATH, problem,
     request::{DRY_RUN, IDEMPOTENCY_KEY},
     routes::{Content, ROUTES, Reply, Route},
-    shape::{Count, Field, Object, Shape, openapi_name},
     warnings,
 };
 

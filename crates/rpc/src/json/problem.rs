@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
-use quorid_admin::status;
+use quorid_admin::{
+    json::{Invalid, shape::standard_name},
+    status,
+};
 use quorid_api::Reason;
 use quorid_service::ServiceError;
 use serde_json::json;
 use tonic::Status;
 use tonic_types::StatusExt as _;
 
-use super::{PATH, routes::Route, shape::standard_name};
+use super::{PATH, routes::Route};
 
 pub(super) const CONTENT_TYPE: &str = "application/problem+json";
 
@@ -46,11 +49,6 @@ impl Problem {
         }))
     }
 
-    /// A value has the wrong type. The callers up the stack add the [field](Self::within).
-    pub(super) fn expected(what: &str) -> Self {
-        Self::bad_request(format!("expected {what}"))
-    }
-
     pub(super) fn invalid(field: &str, why: &str) -> Self {
         Self::bad_request(why.to_owned()).within(field)
     }
@@ -62,7 +60,7 @@ impl Problem {
     }
 
     /// Puts a key in front of the path of the wrong field.
-    pub(super) fn within(mut self, key: &str) -> Self {
+    fn within(mut self, key: &str) -> Self {
         let key: String = key.chars().take(FIELD_CHARS_MAX).collect();
         self.0.field = Some(match self.0.field {
             Some(inner) => format!("{key}.{inner}"),
@@ -139,6 +137,15 @@ impl From<Status> for Problem {
             metadata,
             header,
         }))
+    }
+}
+
+impl From<Invalid> for Problem {
+    fn from(error: Invalid) -> Self {
+        let keys = error.path.iter();
+        keys.rfold(Self::bad_request(error.why), |problem, key| {
+            problem.within(key)
+        })
     }
 }
 

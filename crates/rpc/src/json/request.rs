@@ -8,6 +8,10 @@ use http::{HeaderMap, Method, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use prost::Message as _;
 use prost_types::FieldMask;
+use quorid_admin::json::{
+    reader::{Reader, put_bytes, put_number},
+    shape::{Count, Field, Shape},
+};
 use quorid_directory::ObjectKind;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value, value::RawValue};
@@ -15,9 +19,7 @@ use serde_json::{Map, Value, value::RawValue};
 use super::{
     JSON,
     problem::Problem,
-    reader::{Reader, put_bytes, put_number},
     routes::{Content, Route, Target, segments},
-    shape::{Count, Field, Shape},
 };
 
 pub(super) const IDEMPOTENCY_KEY: &str = "Idempotency-Key";

@@ -4,14 +4,13 @@ use std::sync::LazyLock;
 
 use http::Method;
 use prost_reflect::MethodDescriptor;
-use quorid_admin::methods::{DESCRIPTORS, UnaryMethod, unary_method};
+use quorid_admin::{
+    json::shape::{Field, Object, Shape, comment, option},
+    methods::{DESCRIPTORS, UnaryMethod, unary_method},
+};
 use quorid_api::proto::HttpRule;
 
-use super::{
-    PATH,
-    problem::Problem,
-    shape::{Field, Object, Shape, comment, option},
-};
+use super::{PATH, problem::Problem};
 
 /// All routes. Where two match a path, the one with a literal segment comes first.
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {

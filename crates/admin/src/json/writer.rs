@@ -16,7 +16,7 @@ use super::shape::{Count, Field, Object, Shape};
 const VALID: &str = "this server has encoded the message";
 
 /// The fields of an encoded message, by number.
-pub(super) struct Message<'a>(Vec<(u32, Encoded<'a>)>);
+pub struct Message<'a>(Vec<(u32, Encoded<'a>)>);
 
 /// One encoded value. Its type uses only one of the fields.
 #[derive(Clone, Copy, Default)]
@@ -26,7 +26,7 @@ struct Encoded<'a> {
 }
 
 impl<'a> Message<'a> {
-    pub(super) fn decode(mut rest: &'a [u8]) -> Self {
+    pub fn decode(mut rest: &'a [u8]) -> Self {
         let mut fields = Vec::new();
         while !rest.is_empty() {
             let (field, wire_type) = decode_key(&mut rest).expect(VALID);
@@ -53,20 +53,20 @@ impl<'a> Message<'a> {
         self.all(field).next().unwrap_or_default()
     }
 
-    pub(super) fn has(&self, field: u32) -> bool {
+    pub fn has(&self, field: u32) -> bool {
         self.all(field).next().is_some()
     }
 
-    pub(super) fn bytes(&self, field: u32) -> &'a [u8] {
+    pub fn bytes(&self, field: u32) -> &'a [u8] {
         self.get(field).bytes
     }
 
-    pub(super) fn text(&self, field: u32) -> &'a str {
+    pub fn text(&self, field: u32) -> &'a str {
         str::from_utf8(self.bytes(field)).expect(VALID)
     }
 
     /// The values of a repeated string field.
-    pub(super) fn texts(&self, field: u32) -> impl Iterator<Item = &'a str> {
+    pub fn texts(&self, field: u32) -> impl Iterator<Item = &'a str> {
         self.all(field)
             .map(|value| str::from_utf8(value.bytes).expect(VALID))
     }
@@ -78,7 +78,7 @@ impl<'a> Message<'a> {
     }
 }
 
-pub(super) fn to_json(object: &Object, message: &Message<'_>) -> Vec<u8> {
+pub fn to_json(object: &Object, message: &Message<'_>) -> Vec<u8> {
     let mut json = Vec::with_capacity(1024);
     write_object(object, message, &mut serde_json::Serializer::new(&mut json))
         .expect("all keys are strings");
@@ -87,7 +87,7 @@ pub(super) fn to_json(object: &Object, message: &Message<'_>) -> Vec<u8> {
 }
 
 /// Converts the value of one field to JSON.
-pub(super) fn field_to_json(field: &Field, message: &Message<'_>) -> Vec<u8> {
+pub fn field_to_json(field: &Field, message: &Message<'_>) -> Vec<u8> {
     serde_json::to_vec(&Single(field, message.get(field.number))).expect("all keys are strings")
 }
 

@@ -7,44 +7,44 @@ use prost::{
     encoding::{WireType, encode_key, encode_varint},
 };
 use prost_types::Timestamp;
-use quorid_admin::free_json;
 use quorid_api::{AccountName, GroupName, proto::json_rule::Reference};
 use serde_json::{Map, Value};
 
 use super::{
-    problem::Problem,
+    Invalid,
     shape::{Count, Field, Integer, Object, Shape},
 };
+use crate::convert::free_json;
 
 /// Maximum nesting of free-form JSON, such as attributes.
 const DEPTH_MAX: usize = 8;
 
 /// Reads one JSON object.
-pub(super) struct Reader {
+pub struct Reader {
     /// Whether required fields may be missing.
     is_patch: bool,
     /// Paths of the fields that the object has, for `update_mask`.
-    pub(super) given: Vec<String>,
+    pub given: Vec<String>,
 }
 
 impl Reader {
-    pub(super) fn new(is_patch: bool) -> Self {
+    pub fn new(is_patch: bool) -> Self {
         Self {
             is_patch,
             given: Vec::new(),
         }
     }
 
-    pub(super) fn object(
+    pub fn object(
         &mut self,
         object: &Object,
         mut json: Map<String, Value>,
-    ) -> Result<Vec<u8>, Problem> {
+    ) -> Result<Vec<u8>, Invalid> {
         // Unknown keys come first, because a misspelled key also makes a required one missing.
         let fields = object.keyed_fields();
         let is_known = |key: &String| fields.iter().any(|field| field.key == *key);
         if let Some(unknown) = json.keys().find(|key| !is_known(key)) {
-            return Err(Problem::invalid(unknown, "unknown field"));
+            return Err(Invalid::new(unknown, "unknown field"));
         }
         self.fields(object, "", &mut json)
     }
@@ -56,7 +56,7 @@ impl Reader {
         object: &Object,
         prefix: &str,
         json: &mut Map<String, Value>,
-    ) -> Result<Vec<u8>, Problem> {
+    ) -> Result<Vec<u8>, Invalid> {
         let mut encoded = Vec::new();
         let mut chosen: Vec<&Field> = Vec::new();
         for field in &object.fields {
@@ -77,17 +77,17 @@ impl Reader {
             let Some(value) = value.filter(|value| !value.is_null()) else {
                 // A PATCH may omit a required field, but cannot clear it.
                 if field.rule.required && (is_given || !self.is_patch) {
-                    return Err(Problem::invalid(&field.key, "is required"));
+                    return Err(Invalid::new(&field.key, "is required"));
                 }
                 if field.rule.not_null && is_given {
-                    return Err(Problem::invalid(&field.key, "cannot be null"));
+                    return Err(Invalid::new(&field.key, "cannot be null"));
                 }
                 continue;
             };
             if field.oneof.is_some() {
                 if let Some(other) = chosen.iter().find(|other| other.oneof == field.oneof) {
                     let why = format!("cannot be combined with {}", other.key);
-                    return Err(Problem::invalid(&field.key, &why));
+                    return Err(Invalid::new(&field.key, &why));
                 }
                 chosen.push(field);
             }
@@ -96,7 +96,7 @@ impl Reader {
         Ok(encoded)
     }
 
-    fn values(field: &Field, json: Value, encoded: &mut Vec<u8>) -> Result<(), Problem> {
+    fn values(field: &Field, json: Value, encoded: &mut Vec<u8>) -> Result<(), Invalid> {
         match (field.count, json) {
             (Count::One | Count::Optional, json) => Self::value(field, field.number, json, encoded),
             (Count::List, Value::Array(items)) => {
@@ -115,23 +115,23 @@ impl Reader {
                 }
                 Ok(())
             }
-            (Count::List, _) => Err(Problem::expected("an array")),
-            (Count::Map, _) => Err(Problem::expected("an object")),
+            (Count::List, _) => Err(Invalid::expected("an array")),
+            (Count::Map, _) => Err(Invalid::expected("an object")),
         }
     }
 
     /// Encodes one value of a field, under the field number `number`.
-    pub(super) fn value(
+    pub fn value(
         field: &Field,
         number: u32,
         json: Value,
         encoded: &mut Vec<u8>,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), Invalid> {
         let bytes = match &field.shape {
             Shape::Bool => {
                 let flag = json
                     .as_bool()
-                    .ok_or_else(|| Problem::expected("true or false"))?;
+                    .ok_or_else(|| Invalid::expected("true or false"))?;
                 put_number(number, flag.into(), encoded);
                 return Ok(());
             }
@@ -148,7 +148,7 @@ impl Reader {
                 let bytes = json
                     .as_str()
                     .and_then(|text| BASE64_STANDARD.decode(text).ok());
-                bytes.ok_or_else(|| Problem::expected("a string in base64"))?
+                bytes.ok_or_else(|| Invalid::expected("a string in base64"))?
             }
             Shape::Time => time(&json)?.encode_to_vec(),
             Shape::Duration => duration(&json)?.encode_to_vec(),
@@ -163,7 +163,7 @@ impl Reader {
             }
             Shape::AnyList => {
                 let Value::Array(items) = json else {
-                    return Err(Problem::expected("an array"));
+                    return Err(Invalid::expected("an array"));
                 };
                 check_items(&items, DEPTH_MAX)?;
                 free_json::to_list(items).encode_to_vec()
@@ -175,16 +175,16 @@ impl Reader {
     }
 }
 
-fn members(json: Value) -> Result<Map<String, Value>, Problem> {
+fn members(json: Value) -> Result<Map<String, Value>, Invalid> {
     if let Value::Object(members) = json {
         Ok(members)
     } else {
-        Err(Problem::expected("an object"))
+        Err(Invalid::expected("an object"))
     }
 }
 
-fn text(field: &Field, json: &Value) -> Result<String, Problem> {
-    let text = json.as_str().ok_or_else(|| Problem::expected("a string"))?;
+fn text(field: &Field, json: &Value) -> Result<String, Invalid> {
+    let text = json.as_str().ok_or_else(|| Invalid::expected("a string"))?;
     Ok(match field.rule.reference() {
         Reference::Unspecified => text.to_owned(),
         Reference::Account => AccountName::meant_by(text).to_string(),
@@ -193,12 +193,12 @@ fn text(field: &Field, json: &Value) -> Result<String, Problem> {
 }
 
 /// Returns the number as it is written in a varint.
-fn integer(range: Integer, json: &Value) -> Result<u64, Problem> {
+fn integer(range: Integer, json: &Value) -> Result<u64, Invalid> {
     let Integer { min, max, .. } = range;
     let number = json.as_number().and_then(|number| number.as_i128());
     let number = number.filter(|number| (i128::from(min)..=i128::from(max)).contains(number));
     let number =
-        number.ok_or_else(|| Problem::expected(&format!("a whole number from {min} to {max}")))?;
+        number.ok_or_else(|| Invalid::expected(&format!("a whole number from {min} to {max}")))?;
     Ok(if range.is_zigzag {
         ((number << 1) ^ (number >> 127)) as u64
     } else {
@@ -206,37 +206,37 @@ fn integer(range: Integer, json: &Value) -> Result<u64, Problem> {
     })
 }
 
-fn choice(names: &[(u64, String)], json: &Value) -> Result<u64, Problem> {
+fn choice(names: &[(u64, String)], json: &Value) -> Result<u64, Invalid> {
     let found = names.iter().find(|(_, name)| json == name);
     found.map(|(number, _)| *number).ok_or_else(|| {
         let names: Vec<_> = names.iter().map(|(_, name)| name.as_str()).collect();
-        Problem::expected(&format!("one of {}", names.join(", ")))
+        Invalid::expected(&format!("one of {}", names.join(", ")))
     })
 }
 
-fn time(json: &Value) -> Result<Timestamp, Problem> {
+fn time(json: &Value) -> Result<Timestamp, Invalid> {
     let time = json.as_str().and_then(|text| text.parse().ok());
-    time.ok_or_else(|| Problem::expected("a time such as 2030-01-31T17:00:00Z"))
+    time.ok_or_else(|| Invalid::expected("a time such as 2030-01-31T17:00:00Z"))
 }
 
-fn duration(json: &Value) -> Result<prost_types::Duration, Problem> {
+fn duration(json: &Value) -> Result<prost_types::Duration, Invalid> {
     let parsed = json
         .as_str()
         .and_then(|text| humantime::parse_duration(text).ok());
     let duration = parsed.and_then(|duration| duration.try_into().ok());
-    duration.ok_or_else(|| Problem::expected("a duration such as 90m or 30d"))
+    duration.ok_or_else(|| Invalid::expected("a duration such as 90m or 30d"))
 }
 
 /// Checks free-form JSON that may have `depth` levels of nesting.
-fn check_value(json: &Value, depth: usize) -> Result<(), Problem> {
+fn check_value(json: &Value, depth: usize) -> Result<(), Invalid> {
     let depth = depth
         .checked_sub(1)
-        .ok_or_else(|| Problem::expected("less nesting"))?;
+        .ok_or_else(|| Invalid::expected("less nesting"))?;
     // The message has a double, which would round a longer number.
     let is_exact = |number: f64| number.abs() < 2f64.powi(53);
     match json {
         Value::Number(number) if !number.as_f64().is_some_and(is_exact) => {
-            Err(Problem::expected("a string for a number this large"))
+            Err(Invalid::expected("a string for a number this large"))
         }
         Value::Array(items) => check_items(items, depth),
         Value::Object(members) => check_members(members, depth),
@@ -244,23 +244,23 @@ fn check_value(json: &Value, depth: usize) -> Result<(), Problem> {
     }
 }
 
-fn check_items(items: &[Value], depth: usize) -> Result<(), Problem> {
+fn check_items(items: &[Value], depth: usize) -> Result<(), Invalid> {
     items.iter().try_for_each(|item| check_value(item, depth))
 }
 
-fn check_members(members: &Map<String, Value>, depth: usize) -> Result<(), Problem> {
+fn check_members(members: &Map<String, Value>, depth: usize) -> Result<(), Invalid> {
     for (key, value) in members {
         check_value(value, depth).map_err(|error| error.within(key))?;
     }
     Ok(())
 }
 
-pub(super) fn put_number(field: u32, number: u64, encoded: &mut Vec<u8>) {
+pub fn put_number(field: u32, number: u64, encoded: &mut Vec<u8>) {
     encode_key(field, WireType::Varint, encoded);
     encode_varint(number, encoded);
 }
 
-pub(super) fn put_bytes(field: u32, bytes: &[u8], encoded: &mut Vec<u8>) {
+pub fn put_bytes(field: u32, bytes: &[u8], encoded: &mut Vec<u8>) {
     encode_key(field, WireType::LengthDelimited, encoded);
     encode_varint(bytes.len() as u64, encoded);
     encoded.extend_from_slice(bytes);

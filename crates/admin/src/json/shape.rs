@@ -47,28 +47,28 @@ const PLUMBING: [&str; 3] = ["request_id", "update_mask", "read"];
 
 /// A message as a JSON object.
 #[derive(Clone)]
-pub(super) struct Object {
+pub struct Object {
     /// Name in the OpenAPI document, which may differ from that of the message.
-    pub(super) name: String,
-    pub(super) description: String,
-    pub(super) fields: Vec<Field>,
+    pub name: String,
+    pub description: String,
+    pub fields: Vec<Field>,
 }
 
 #[derive(Clone)]
-pub(super) struct Field {
-    pub(super) key: String,
-    pub(super) proto_name: String,
-    pub(super) number: u32,
-    pub(super) count: Count,
-    pub(super) shape: Shape,
+pub struct Field {
+    pub key: String,
+    pub proto_name: String,
+    pub number: u32,
+    pub count: Count,
+    pub shape: Shape,
     /// Name of the `oneof` that the field is part of.
-    pub(super) oneof: Option<String>,
-    pub(super) rule: JsonRule,
-    pub(super) description: String,
+    pub oneof: Option<String>,
+    pub rule: JsonRule,
+    pub description: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Count {
+pub enum Count {
     /// An absent value is the default of its type.
     One,
     /// An absent value is `null`.
@@ -79,7 +79,7 @@ pub(super) enum Count {
 }
 
 #[derive(Clone)]
-pub(super) enum Shape {
+pub enum Shape {
     Bool,
     Integer(Integer),
     Text,
@@ -96,14 +96,14 @@ pub(super) enum Shape {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Integer {
-    pub(super) min: i64,
-    pub(super) max: u64,
-    pub(super) is_zigzag: bool,
+pub struct Integer {
+    pub min: i64,
+    pub max: u64,
+    pub is_zigzag: bool,
 }
 
 impl Object {
-    pub(super) fn new(message: &MessageDescriptor) -> Self {
+    pub fn new(message: &MessageDescriptor) -> Self {
         Self {
             name: openapi_name(message.name()),
             description: comment(&message.parent_file(), message.path()),
@@ -112,25 +112,25 @@ impl Object {
     }
 
     /// Finds a field by its name in the message.
-    pub(super) fn field(&self, proto_name: &str) -> Option<&Field> {
+    pub fn field(&self, proto_name: &str) -> Option<&Field> {
         let mut fields = self.fields.iter();
         fields.find(|field| field.proto_name == proto_name)
     }
 
     /// The field whose presence says that a request has failed, if the message has one.
-    pub(super) fn failure(&self) -> Option<&Field> {
+    pub fn failure(&self) -> Option<&Field> {
         self.fields.iter().find(|field| field.rule.failure)
     }
 
     /// Removes a field by its name in the message.
-    pub(super) fn take(&mut self, proto_name: &str) -> Option<Field> {
+    pub fn take(&mut self, proto_name: &str) -> Option<Field> {
         let mut fields = self.fields.iter();
         let position = fields.position(|field| field.proto_name == proto_name)?;
         Some(self.fields.remove(position))
     }
 
     /// The fields that have a key in the JSON object, including those of flattened messages.
-    pub(super) fn keyed_fields(&self) -> Vec<&Field> {
+    pub fn keyed_fields(&self) -> Vec<&Field> {
         let mut fields = Vec::new();
         for field in self.fields.iter().filter(|field| !field.rule.hidden) {
             match field.flattened() {
@@ -180,11 +180,11 @@ impl Field {
     }
 
     /// The message whose fields appear in the place of this one.
-    pub(super) fn flattened(&self) -> Option<&Object> {
+    pub fn flattened(&self) -> Option<&Object> {
         self.shape.object().filter(|_| self.rule.flatten)
     }
 
-    pub(super) fn is_reference(&self) -> bool {
+    pub fn is_reference(&self) -> bool {
         self.rule.reference() != Reference::Unspecified
     }
 }
@@ -226,7 +226,7 @@ impl Shape {
         }
     }
 
-    pub(super) fn object(&self) -> Option<&Object> {
+    pub fn object(&self) -> Option<&Object> {
         if let Self::Object(object) = self {
             Some(object)
         } else {
@@ -235,7 +235,7 @@ impl Shape {
     }
 
     /// Whether a value can be written as a query parameter.
-    pub(super) fn is_scalar(&self) -> bool {
+    pub fn is_scalar(&self) -> bool {
         !matches!(
             self,
             Self::AnyValue | Self::AnyObject | Self::AnyList | Self::Object(_)
@@ -254,14 +254,14 @@ fn enum_names(values: &EnumDescriptor) -> Vec<(u64, String)> {
 }
 
 /// Returns the name that JSON uses for a field or a key of an error's metadata.
-pub(super) fn standard_name(name: &str) -> String {
+pub fn standard_name(name: &str) -> String {
     let replace = |(old, new): (&str, &str)| Some(name.strip_suffix(old)?.to_owned() + new);
     let replaced = STANDARD_NAMES.into_iter().find_map(replace);
     replaced.unwrap_or_else(|| name.to_owned())
 }
 
 /// Returns the name that the OpenAPI document uses for a message or a method, in upper camel case.
-pub(super) fn openapi_name(proto_name: &str) -> String {
+pub fn openapi_name(proto_name: &str) -> String {
     let mut name = proto_name.to_owned();
     for (old, new) in STANDARD_WORDS {
         name = name.replace(old, new);
@@ -270,7 +270,7 @@ pub(super) fn openapi_name(proto_name: &str) -> String {
 }
 
 /// Reads one of the options of `json.proto`.
-pub(super) fn option<T: Message + Default>(options: &DynamicMessage, name: &str) -> Option<T> {
+pub fn option<T: Message + Default>(options: &DynamicMessage, name: &str) -> Option<T> {
     let mut extensions = options.extensions();
     let (_, value) = extensions.find(|(extension, _)| extension.full_name() == name)?;
     let rule = value.as_message()?.transcode_to();
@@ -279,7 +279,7 @@ pub(super) fn option<T: Message + Default>(options: &DynamicMessage, name: &str)
 
 /// Returns the comment above a definition, with each paragraph on one line. Paragraphs about gRPC
 /// are left out.
-pub(super) fn comment(file: &FileDescriptor, path: &[i32]) -> String {
+pub fn comment(file: &FileDescriptor, path: &[i32]) -> String {
     let source = file.file_descriptor_proto().source_code_info.iter();
     let mut locations = source.flat_map(|source| &source.location);
     let location = locations.find(|location| location.path == path);
