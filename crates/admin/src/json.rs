@@ -10,6 +10,53 @@ pub mod reader;
 pub mod shape;
 pub mod writer;
 
+use prost::{Message, Name};
+use prost_types::FieldMask;
+use serde::{Serialize, Serializer};
+use serde_json::{Map, Value};
+
+use self::{reader::Reader, shape::Object};
+
+/// Serializes a message as the JSON API does.
+#[derive(Debug)]
+pub struct Json<'a, M>(pub &'a M);
+
+impl<M: Message + Name + 'static> Serialize for Json<'_, M> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        serialize(self.0, out)
+    }
+}
+
+/// Serializes a message as the JSON API does, for `#[serde(serialize_with)]`.
+pub fn serialize<M: Message + Name + 'static, S: Serializer>(
+    message: &M,
+    out: S,
+) -> Result<S::Ok, S::Error> {
+    let encoded = message.encode_to_vec();
+    let object = Object::for_message::<M>();
+    writer::write_object(&object, &writer::Message::decode(&encoded), out)
+}
+
+/// Returns a message as the JSON API would, so without the fields that only requests have.
+pub fn to_value<M: Message + Name + 'static>(message: &M) -> Value {
+    serialize(message, serde_json::value::Serializer).expect("all keys are strings")
+}
+
+/// Reads a message as the body of a PATCH, and returns it with the fields that were given.
+pub fn read<M: Message + Name + Default + 'static>(
+    members: Map<String, Value>,
+) -> Result<(M, FieldMask), Invalid> {
+    let mut reader = Reader::new(true);
+    let encoded = reader.object(&Object::for_message::<M>(), members)?;
+    let message = M::decode(encoded.as_slice()).expect("the reader follows the message's shape");
+    Ok((
+        message,
+        FieldMask {
+            paths: reader.given,
+        },
+    ))
+}
+
 /// A JSON value that does not fit its field.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {why}", path.join("."))]

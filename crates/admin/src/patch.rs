@@ -1,6 +1,6 @@
 //! Partial updates of settings that are stored as a whole.
 
-use prost::Message;
+use prost::{Message, Name};
 use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor};
 use prost_types::FieldMask;
 
@@ -8,16 +8,13 @@ use crate::{methods::DESCRIPTORS, status::RequestError};
 
 /// Returns `stored` with the values that `given` has for the fields in `mask`. A field without a
 /// value is cleared. The fields of a flattened message count as those of its parent.
-///
-/// `type_name` is the name of `M` in the package `quorid.v1`.
-pub(crate) fn merge<M: Message + Default>(
-    type_name: &str,
+pub(crate) fn merge<M: Message + Name + Default>(
     stored: &M,
     given: &M,
     mask: Option<&FieldMask>,
 ) -> Result<M, RequestError> {
     let descriptor = DESCRIPTORS
-        .get_message_by_name(&format!("quorid.v1.{type_name}"))
+        .get_message_by_name(&M::full_name())
         .expect("the API has this message");
     let to_dynamic = |message: &M| {
         let mut dynamic = DynamicMessage::new(descriptor.clone());
@@ -108,7 +105,7 @@ mod tests {
             let mask = FieldMask {
                 paths: paths.split_whitespace().map(str::to_owned).collect(),
             };
-            let merged = merge("EmailStatus", &stored, &given, Some(&mask));
+            let merged = merge(&stored, &given, Some(&mask));
             assert_eq!(merged.ok(), expected, "{paths}");
         }
     }

@@ -2,10 +2,10 @@
 
 mod calls;
 
-use quorid_api::{AccountName, Client, DeleteAccount, Provider, ProviderSettings};
-use quorid_service::providers::Settings;
+use quorid_api::{Client, Provider, ProviderSettings};
+use quorid_service::providers::{Preset, Settings};
 
-use crate::{Error, ErrorKind, Result};
+use crate::{Error, ErrorKind, Result, status::CallError};
 
 /// Reads the provider with this name, which must exist.
 pub async fn find(name: &str, client: &Client) -> Result<Provider> {
@@ -19,11 +19,59 @@ pub async fn find(name: &str, client: &Client) -> Result<Provider> {
     }
 }
 
-/// Deletes a provider, which is stored as a service account.
-pub async fn delete(provider: &Provider, client: &Client) -> Result {
-    let deletion = DeleteAccount::of(AccountName::meant_by(&provider.id));
-    client.delete_account(deletion).await?;
+/// Chooses the preset of a new or changed provider, and turns `tenant`, `domains` and
+/// `organisations` into settings. `given` has only the settings of the request.
+pub(crate) fn expand(
+    provider: &mut Provider,
+    given: &ProviderSettings,
+    stored: &ProviderSettings,
+) -> Result<(), CallError> {
+    let settings = provider.settings.get_or_insert_default();
+    settings.name.make_ascii_lowercase();
+    let has_tenant = !provider.tenant.is_empty();
+    if has_tenant {
+        settings.issuer = Preset::tenant_issuer(&provider.tenant);
+    }
+    if given.preset.is_empty() {
+        // An unchanged issuer keeps its preset, because the users' links depend on it.
+        let known = Preset::for_issuer(&settings.issuer);
+        let preset = if settings.issuer == stored.issuer {
+            Preset::parse(&stored.preset).or(known)
+        } else {
+            known.or(Preset::parse(&stored.preset))
+        };
+        let preset = preset
+            .or(Preset::for_name(&settings.name))
+            .unwrap_or_default();
+        preset.as_str().clone_into(&mut settings.preset);
+    }
+    let preset = Preset::parse(&settings.preset).unwrap_or_default();
+    if has_tenant && (preset != Preset::Entra || !given.issuer.is_empty()) {
+        let why = "only Entra ID has a tenant, which replaces the issuer";
+        return Err(CallError::invalid_setting("tenant", why.to_owned()));
+    }
+    let domains = provider.domains.iter().map(|domain| preset.domain(domain));
+    let organizations = provider
+        .organisations
+        .iter()
+        .map(|name| preset.organisation(name));
+    let mut admits: Vec<_> = domains.chain(organizations).collect();
+    if given.admits.is_empty() {
+        keep_other_claims(&mut admits, &settings.admits);
+    } else {
+        admits.extend_from_slice(&given.admits);
+    }
+    settings.admits = admits;
     Ok(())
+}
+
+/// Adds the stored `CLAIM=VALUE` rules for the claims that `admits` does not name, so that a new
+/// domain does not lift a restriction to an organization.
+pub fn keep_other_claims(admits: &mut Vec<String>, stored: &[String]) {
+    let claim = |rule: &str| rule.split('=').next().map(|claim| claim.trim().to_owned());
+    let mut kept = stored.to_vec();
+    kept.retain(|old| admits.iter().all(|new| claim(new) != claim(old)));
+    admits.extend(kept);
 }
 
 /// Converts the settings of a provider to their message.

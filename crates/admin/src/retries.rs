@@ -7,7 +7,7 @@
 use std::any::type_name;
 
 use prost::Message;
-use quorid_directory::RequestId;
+use quorid_directory::{FeatureLevel, RequestId};
 use quorid_service::KeyedRequest;
 use tracing::debug;
 use zeroize::Zeroizing;
@@ -25,6 +25,10 @@ impl Call<'_> {
         let Some(key) = convert::request_id(request_id)? else {
             return Ok(Some(self));
         };
+        // A library adds a UUID to every request, but only the newest feature level can record it.
+        if !request_id.starts_with("key:") && self.service.level()? < FeatureLevel::SAFE_DEFAULTS {
+            return Ok(Some(self));
+        }
         // The requests of two methods can have the same encoding.
         let message = Zeroizing::new(request.encode_to_vec());
         let content = Zeroizing::new([type_name::<M>().as_bytes(), message.as_slice()].concat());

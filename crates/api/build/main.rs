@@ -1,5 +1,6 @@
 //! Generates Rust types and services from the protobuf files in `proto/`. Needs no `protoc`.
 
+mod calls;
 mod methods;
 
 use std::{env, error::Error, fs, path::PathBuf};
@@ -24,9 +25,6 @@ const PRINTED: &[&str] = &[
     "FailedDelivery",
     "LackingFeature",
     "MailSettings",
-    "Provider",
-    "ProviderLink",
-    "ProviderSettings",
     "Receiver",
     "Session",
     "SsoSigningKey",
@@ -41,13 +39,6 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("AttributeDefinition.kinds", r#"rename = "of""#),
     ("Confirmation.pending", "skip"),
     ("LackingFeature.fallback", "skip"),
-    ("Provider.allow_guests", "skip"),
-    ("Provider.allow_local_logins", "skip"),
-    ("Provider.confirm_names", "skip"),
-    ("Provider.etag", "skip"),
-    ("Provider.quirks", "skip"),
-    ("Provider.secret_fingerprint", "skip"),
-    ("Provider.settings", "flatten"),
     ("Receiver.etag", "skip"),
     ("Receiver.options", "skip"),
     ("Receiver.secret_fingerprint", "skip"),
@@ -82,6 +73,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         out.join("bulk.rs"),
         methods::bulk_paths(&compiler.descriptor_pool()),
     )?;
+    fs::write(
+        out.join("calls.rs"),
+        calls::implementations(&compiler.descriptor_pool()),
+    )?;
+    let mut config = tonic_prost_build::Config::new();
+    config.enable_type_names();
     let json = |attribute: &str| format!(r#"#[cfg_attr(feature = "json", {attribute})]"#);
     let mut builder = tonic_prost_build::configure();
     let messages = files.file.iter().flat_map(|file| &file.message_type);
@@ -150,6 +147,6 @@ fn main() -> Result<(), Box<dyn Error>> {
             ".quorid.v1.CreatePasswordLinkRequest",
             ".quorid.v1.CreatePasswordLinkResponse",
         ])
-        .compile_fds(files)?;
+        .compile_fds_with_config(files, config)?;
     Ok(())
 }

@@ -415,7 +415,7 @@ impl Client {
     pub async fn fresh_request_id(&self) -> Result<Uuid, Error> {
         if !self.session.is_fresh() {
             let plan = self.plan(CallTargetServers::Any, false);
-            self.call(&plan, GetClusterRequest {}).await?;
+            self.call_by_plan(&plan, GetClusterRequest {}).await?;
         }
         Ok(self.new_request_id())
     }
@@ -443,7 +443,7 @@ impl Client {
             Read::AtLeast(_) | Read::Session | Read::Stale => CallTargetServers::Any,
         };
         let plan = self.plan(target, false);
-        self.call(&plan, request).await
+        self.call_by_plan(&plan, request).await
     }
 
     /// Sends a change with the default time limits. See [`write_by_plan`](Self::write_by_plan).
@@ -551,24 +551,24 @@ impl Client {
         request: R,
     ) -> Result<R::Answer, Error> {
         let plan = self.plan(CallTargetServers::Leader, true);
-        self.call(&plan, request).await
+        self.call_by_plan(&plan, request).await
     }
 
     /// Like [`write_without_id`](Self::write_without_id), for a change that may take seconds.
     pub(crate) async fn long_write<R: RpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        self.call(&plan, request).await
+        self.call_by_plan(&plan, request).await
     }
 
     /// Asks the leader for an answer that may take seconds, such as a report.
     pub(crate) async fn long_read<R: RpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
         let plan = self.long_call_plan(CallTargetServers::Leader, false);
-        self.call(&plan, request).await
+        self.call_by_plan(&plan, request).await
     }
 
     /// Sends a request with retries. Unlike [`write`](Self::write), it neither generates a request
     /// id nor makes a dry run.
-    pub(crate) async fn call<R: RpcRequest>(
+    pub(crate) async fn call_by_plan<R: RpcRequest>(
         &self,
         plan: &CallRoutingAndRetryPolicy,
         request: R,
@@ -577,7 +577,7 @@ impl Client {
             .await
     }
 
-    /// Like [`call`](Self::call), but records the failed tries in `trail`.
+    /// Like [`call_by_plan`](Self::call_by_plan), but records the failed tries in `trail`.
     pub(crate) async fn call_with_trail<R: RpcRequest>(
         &self,
         plan: &CallRoutingAndRetryPolicy,

@@ -43,7 +43,7 @@ impl Client {
         // Wait up to the whole deadline for the first view of the cluster. Further servers are
         // asked with a shorter time limit.
         let plan = self.plan(CallTargetServers::Any, false);
-        let first_view = self.call(&plan, GetClusterRequest {}).await?;
+        let first_view = self.call_by_plan(&plan, GetClusterRequest {}).await?;
         // `accept` updates the known members and leader, or returns false for a view of another
         // cluster. A server that has not joined a cluster yet lists no servers.
         let is_member = finder.accept(first_view.clone()) && !first_view.servers.is_empty();
@@ -106,7 +106,7 @@ impl Client {
             deadline: self.inner.attempt_timeout.min(self.deadline),
             ..self.plan(CallTargetServers::One(server.clone()), false)
         };
-        let problem = match self.call(&plan, GetClusterRequest {}).await {
+        let problem = match self.call_by_plan(&plan, GetClusterRequest {}).await {
             Ok(view) if view.servers.is_empty() => "it is not a member of a cluster yet".to_owned(),
             Ok(view) if self.inner.caller.finder.accept(view.clone()) => return Ok(view),
             Ok(_) => "it is a member of another cluster".to_owned(),
@@ -172,7 +172,7 @@ impl Client {
             min_revision,
         };
         let plan = self.long_call_plan(CallTargetServers::One(server), false);
-        self.call(&plan, request).await
+        self.call_by_plan(&plan, request).await
     }
 
     /// Lets the server at this address send a test email. The response says whether its SMTP server
@@ -188,7 +188,7 @@ impl Client {
             request_id: String::new(),
         };
         let plan = self.long_call_plan(CallTargetServers::One(server), false);
-        self.call(&plan, request).await
+        self.call_by_plan(&plan, request).await
     }
 
     /// Adds a server that was started with `--join` to the cluster. The server joins as a learner

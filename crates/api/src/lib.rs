@@ -44,6 +44,7 @@
 mod accounts;
 mod apps;
 mod authentication;
+mod call;
 mod client;
 mod cluster;
 mod config;
@@ -73,6 +74,7 @@ pub use authentication::{
     password_links::NewPasswordLink,
     tokens::{NewToken, TokenName},
 };
+pub use call::{ListRequest, Request};
 pub use client::Client;
 pub use cluster::invitations::InvalidToken;
 pub use config::{ClientConfig, OnDelay};

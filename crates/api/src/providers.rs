@@ -3,13 +3,11 @@
 //! A *link* connects a user to their identity at one provider, so that they can log in through it.
 
 use crate::{
-    AccountName, Client, Code, Error, Read, Reason,
+    AccountName, Client, Error, Read,
     proto::{
-        CreateProviderRequest, ListProviderLinksRequest, ListProvidersRequest, Provider,
-        ProviderLink, ProviderSettings, RemoveProviderLinkRequest, SaveProviderRequest,
-        TestProviderRequest,
+        ListProviderLinksRequest, ListProvidersRequest, Provider, ProviderLink, ProviderSettings,
+        RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest,
     },
-    transport::retries::CallTargetServers,
 };
 
 impl Client {
@@ -20,32 +18,6 @@ impl Client {
             .read(Read::Stale, ListProvidersRequest { name })
             .await?
             .providers)
-    }
-
-    /// Adds a provider, and fails if the name is taken. Below feature level 16, it replaces a
-    /// provider with that name instead. Only for admins.
-    pub async fn create_provider(
-        &self,
-        settings: ProviderSettings,
-        client_secret: &str,
-    ) -> Result<Provider, Error> {
-        let request = CreateProviderRequest {
-            provider: Some(Provider {
-                settings: Some(settings.clone()),
-                ..Provider::default()
-            }),
-            client_secret: client_secret.to_owned(),
-            request_id: String::new(),
-        };
-        let plan = self.long_call_plan(CallTargetServers::Leader, true);
-        match self.write_by_plan(plan, request).await {
-            Err(Error::Rejected(why))
-                if why.code == Code::Unimplemented || why.reason == Reason::FeatureLevel =>
-            {
-                self.save_provider(settings, client_secret).await
-            }
-            result => result,
-        }
     }
 
     /// Adds a provider, or replaces all its settings. An empty secret keeps the stored one. Only

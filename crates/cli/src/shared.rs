@@ -15,6 +15,7 @@ pub(crate) mod document;
 pub(crate) mod errors;
 pub(crate) mod expectation;
 pub(crate) mod files;
+pub(crate) mod flags;
 pub(crate) mod installation;
 pub(crate) mod options;
 pub(crate) mod password;

@@ -74,7 +74,16 @@ impl ProviderUpdate {
         let secret = self.secret.as_ref().map_or("", Password::reveal);
         let settings = self.settings.clone();
         if self.is_new {
-            client.create_provider(settings, secret).await?;
+            let provider = Provider {
+                settings: Some(settings),
+                ..Provider::default()
+            };
+            let request = quorid_api::proto::CreateProviderRequest {
+                provider: Some(provider),
+                client_secret: secret.to_owned(),
+                request_id: String::new(),
+            };
+            client.call(request).await?;
         } else {
             client.save_provider(settings, secret).await?;
         }

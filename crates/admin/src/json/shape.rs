@@ -1,12 +1,22 @@
 //! The JSON form of messages, derived from their descriptors. Requests, responses and the OpenAPI
 //! document all follow it.
 
+use std::{
+    any::TypeId,
+    collections::HashMap,
+    sync::{Arc, LazyLock},
+};
+
 use heck::ToShoutySnakeCase as _;
-use prost::Message;
+use parking_lot::Mutex;
+use prost::{Message, Name};
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor,
 };
-use quorid_api::proto::{JsonRule, json_rule::Reference};
+use quorid_api::proto::{JsonRule, UiRule, json_rule::Reference};
+use serde_json::Value;
+
+use crate::methods::DESCRIPTORS;
 
 /// Ends of field names that JSON replaces with the manual's terms.
 const STANDARD_NAMES: [(&str, &str); 5] = [
@@ -64,6 +74,7 @@ pub struct Field {
     /// Name of the `oneof` that the field is part of.
     pub oneof: Option<String>,
     pub rule: JsonRule,
+    pub ui: Option<UiRule>,
     pub description: String,
 }
 
@@ -103,6 +114,17 @@ pub struct Integer {
 }
 
 impl Object {
+    /// Returns the shape of a message of the API.
+    pub fn for_message<M: Name + 'static>() -> Arc<Self> {
+        static KNOWN: LazyLock<Mutex<HashMap<TypeId, Arc<Object>>>> = LazyLock::new(Mutex::default);
+        let mut known = KNOWN.lock();
+        let object = known.entry(TypeId::of::<M>()).or_insert_with(|| {
+            let message = DESCRIPTORS.get_message_by_name(&M::full_name());
+            Arc::new(Self::new(&message.expect("the API has this message")))
+        });
+        Arc::clone(object)
+    }
+
     pub fn new(message: &MessageDescriptor) -> Self {
         Self {
             name: openapi_name(message.name()),
@@ -175,6 +197,7 @@ impl Field {
                 .containing_oneof()
                 .map(|oneof| oneof.name().to_owned()),
             rule,
+            ui: option(&field.options(), "quorid.v1.ui"),
             description: comment(&field.parent_file(), field.path()),
         }
     }
@@ -182,6 +205,25 @@ impl Field {
     /// The message whose fields appear in the place of this one.
     pub fn flattened(&self) -> Option<&Object> {
         self.shape.object().filter(|_| self.rule.flatten)
+    }
+
+    /// The field's flag in the command line, without its dashes.
+    pub fn flag(&self) -> String {
+        let given = self.ui.as_ref().filter(|ui| !ui.flag.is_empty());
+        given.map_or_else(|| self.key.replace('_', "-"), |ui| ui.flag.clone())
+    }
+
+    /// Converts the text of a parameter, flag or input to JSON. Text of the wrong type stays text,
+    /// and is rejected like that in a body.
+    pub fn parse(&self, text: &str) -> Value {
+        let parsed = if matches!(self.shape, Shape::Bool) {
+            text.parse().map(Value::Bool).ok()
+        } else if matches!(self.shape, Shape::Integer(_)) {
+            text.parse().map(Value::Number).ok()
+        } else {
+            None
+        };
+        parsed.unwrap_or_else(|| text.into())
     }
 
     pub fn is_reference(&self) -> bool {

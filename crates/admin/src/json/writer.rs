@@ -13,7 +13,7 @@ use serde::{Serialize, Serializer, ser::SerializeMap};
 
 use super::shape::{Count, Field, Object, Shape};
 
-const VALID: &str = "this server has encoded the message";
+const VALID: &str = "this process has encoded the message";
 
 /// The fields of an encoded message, by number.
 pub struct Message<'a>(Vec<(u32, Encoded<'a>)>);
@@ -91,7 +91,7 @@ pub fn field_to_json(field: &Field, message: &Message<'_>) -> Vec<u8> {
     serde_json::to_vec(&Single(field, message.get(field.number))).expect("all keys are strings")
 }
 
-fn write_object<S: Serializer>(
+pub(super) fn write_object<S: Serializer>(
     object: &Object,
     message: &Message<'_>,
     out: S,

@@ -16,7 +16,7 @@ use quorid_service::{
 };
 use zeroize::Zeroizing;
 
-use super::provider_settings;
+use super::{expand, provider_settings};
 use crate::{
     ErrorKind,
     call::{Call, CallResult},
@@ -64,16 +64,11 @@ impl Call<'_> {
         let call = self.first_attempt(&request.request_id, &request).await?;
         let secret = Zeroizing::new(request.client_secret);
         let mut provider = request.provider.unwrap_or_default();
-        let settings = provider.settings.get_or_insert_default();
-        settings.name.make_ascii_lowercase();
-        let name = &settings.name;
+        let given = provider.settings.clone().unwrap_or_default();
         let Some(call) = call else {
-            return self.provider(name).await;
+            return self.provider(&given.name.to_ascii_lowercase()).await;
         };
-        if settings.preset.is_empty() {
-            let preset = Preset::for_issuer(&settings.issuer).or(Preset::for_name(name));
-            settings.preset = preset.unwrap_or_default().as_str().to_owned();
-        }
+        expand(&mut provider, &given, &proto::ProviderSettings::default())?;
         let options = SaveOptions {
             creates: true,
             ..SaveOptions::default()
@@ -98,16 +93,21 @@ impl Call<'_> {
             ..SaveOptions::default()
         };
         let stored = self.provider(key).await?.value;
-        let name = stored.settings.clone().unwrap_or_default().name;
+        let old = stored.settings.clone().unwrap_or_default();
         let stored = UpdateProviderRequest {
             provider: Some(stored),
             ..UpdateProviderRequest::default()
         };
         let mask = request.update_mask.as_ref();
-        let merged = patch::merge("UpdateProviderRequest", &stored, &request, mask)?;
+        let merged = patch::merge(&stored, &request, mask)?;
         let mut provider = merged.provider.unwrap_or_default();
         // The request may have the ID in place of the name.
-        provider.settings.get_or_insert_default().name = name;
+        provider
+            .settings
+            .get_or_insert_default()
+            .name
+            .clone_from(&old.name);
+        expand(&mut provider, &given.cloned().unwrap_or_default(), &old)?;
         call.store_provider(provider, &Zeroizing::new(request.client_secret), options)
             .await
     }
@@ -283,6 +283,7 @@ fn provider(status: Status) -> proto::Provider {
         secret_fingerprint: status.secret_fingerprint,
         redirect_uri: status.redirect_uri,
         links: status.links as u64,
+        ..proto::Provider::default()
     }
 }
 

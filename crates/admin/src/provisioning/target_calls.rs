@@ -101,7 +101,7 @@ impl Call<'_> {
             ..UpdateTargetRequest::default()
         };
         let mask = request.update_mask.as_ref();
-        let merged = patch::merge("UpdateTargetRequest", &stored, &request, mask)?;
+        let merged = patch::merge(&stored, &request, mask)?;
         let target = merged.target.unwrap_or_default();
         let secret = Zeroizing::new(request.secret);
         let spec = spec(&target, None, &merged.header)?;

@@ -28,7 +28,7 @@ impl Call<'_> {
             ..UpdateBackupsRequest::default()
         };
         let mask = request.update_mask.as_ref();
-        let merged = patch::merge("UpdateBackupsRequest", &stored, &request, mask)?;
+        let merged = patch::merge(&stored, &request, mask)?;
         let mut settings = merged
             .backups
             .and_then(|status| status.settings)

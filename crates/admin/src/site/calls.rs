@@ -44,7 +44,7 @@ impl Call<'_> {
             ..UpdateAcmeRequest::default()
         };
         let mask = request.update_mask.as_ref();
-        let merged = patch::merge("UpdateAcmeRequest", &stored, &request, mask)?;
+        let merged = patch::merge(&stored, &request, mask)?;
         let settings = merged
             .acme
             .and_then(|acme| acme.settings)

@@ -30,7 +30,7 @@ impl Call<'_> {
             ..UpdateEmailRequest::default()
         };
         let mask = request.update_mask.as_ref();
-        let merged = patch::merge("UpdateEmailRequest", &stored, &request, mask)?;
+        let merged = patch::merge(&stored, &request, mask)?;
         let email = merged.email.unwrap_or_default();
         let change = ChangeSiteRequest {
             mail: email.settings.clone(),

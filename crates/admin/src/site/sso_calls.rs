@@ -31,7 +31,7 @@ impl Call<'_> {
     ) -> CallResult<Appearance> {
         let stored = self.get_appearance(GetAppearanceRequest {}).await?.value;
         let given = request.appearance.unwrap_or_default();
-        let new = patch::merge("Appearance", &stored, &given, request.update_mask.as_ref())?;
+        let new = patch::merge(&stored, &given, request.update_mask.as_ref())?;
         let texts = [
             (SiteText::HelpContact, new.help_contact),
             (SiteText::PrivacyUrl, new.privacy_url),

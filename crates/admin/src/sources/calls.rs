@@ -110,7 +110,7 @@ impl Call<'_> {
             ..UpdateSourceRequest::default()
         };
         let mask = request.update_mask.as_ref();
-        let merged = patch::merge("UpdateSourceRequest", &stored, &request, mask)?;
+        let merged = patch::merge(&stored, &request, mask)?;
         let source = merged.source.unwrap_or_default();
         // An admin must be able to pause a source whose servers are down.
         let ldap_of = |source: &Source| source.settings.clone()?.ldap;

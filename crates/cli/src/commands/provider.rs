@@ -6,15 +6,19 @@ mod show;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_admin::providers::{delete, find};
-use quorid_api::Read;
+use quorid_admin::providers::find;
+use quorid_api::{
+    Read,
+    proto::{CreateProviderRequest, DeleteProviderRequest, UpdateProviderRequest},
+};
 use quorid_service::providers::{Preset, untestable_reason};
 use serde_json::json;
 
+use self::add::SaveArgs;
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
-    expectation::Expectation,
+    flags::Flags,
     options::ConnectionOptions,
     run::{ClientArgs, NoArgs, client},
     terminal::escape,
@@ -34,7 +38,7 @@ const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid provider modify google --secret-file new-secret
 
-Only the settings you specify are changed. `quorid disable NAME` disables an identity provider.";
+Only the settings you specify are changed. '' clears a setting, and --allow-guests=false turns one off. `quorid disable NAME` disables an identity provider.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -65,10 +69,10 @@ Examples:
 pub(crate) enum ProviderCommand {
     /// Creates an identity provider
     #[command(after_help = CREATE_EXAMPLES)]
-    Create(Box<ClientArgs<add::AddArgs>>),
+    Create(Box<ClientArgs<SaveArgs<Flags<CreateProviderRequest>>>>),
     /// Changes the settings of an identity provider
     #[command(after_help = MODIFY_EXAMPLES)]
-    Modify(Box<ClientArgs<add::AddArgs>>),
+    Modify(Box<ClientArgs<SaveArgs<Flags<UpdateProviderRequest>>>>),
     /// Lists the identity providers with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<NoArgs>),
@@ -113,12 +117,8 @@ pub(crate) struct UnlinkArgs {
 impl ProviderCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Create(c) => client(outer, *c, async |args, context| {
-                add::add(args, Expectation::New, context).await
-            }),
-            Self::Modify(c) => client(outer, *c, async |args, context| {
-                add::add(args, Expectation::Existing, context).await
-            }),
+            Self::Create(c) => client(outer, *c, add::create),
+            Self::Modify(c) => client(outer, *c, add::modify),
             Self::List(c) => client(outer, c, show::list),
             Self::Show(c) => client(outer, c, show::show),
             Self::Test(c) => client(outer, c, test),
@@ -146,7 +146,11 @@ async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
 
 async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
     let provider = find(&name, &context.client).await?;
-    delete(&provider, &context.client).await?;
+    let request = DeleteProviderRequest {
+        name: provider.id,
+        ..DeleteProviderRequest::default()
+    };
+    context.client.call(request).await?;
     let name = escape(&name);
     if provider.links > 0 {
         context.out.warn(&format!(

@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use prost::{Message, Name};
 use prost_types::Timestamp;
 use quorid_admin::export::record::Record;
+use quorid_admin::json::{self, shape::Object};
 pub(crate) use quorid_admin::{
     document::authors::author,
     export::record::{Stamps, by_name, day, time},
@@ -14,6 +16,7 @@ use quorid_directory::Schema;
 pub(crate) use quorid_formats::{KIND, SERVICE};
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::shared::{
     context::Context,
@@ -130,6 +133,39 @@ pub(crate) fn now_ms() -> u64 {
 pub(crate) struct Fields(Vec<(String, String)>);
 
 impl Fields {
+    /// Returns a row for each value of a message, named as in JSON. Omits what is empty, zero or
+    /// `false`, the etag, and the keys in `omitted`.
+    pub(crate) fn from_message<M: Message + Name + 'static>(message: &M, omitted: &[&str]) -> Self {
+        let json = json::to_value(message);
+        let mut rows = Self::default();
+        for field in Object::for_message::<M>().keyed_fields() {
+            if field.key != "etag" && !omitted.contains(&field.key.as_str()) {
+                rows.push_json(&field.key.replace('_', " "), "", &json[&field.key]);
+            }
+        }
+        rows
+    }
+
+    fn push_json(&mut self, name: &str, prefix: &str, json: &Value) {
+        match json {
+            Value::Null | Value::Bool(false) => {}
+            Value::Number(number) if number.as_u64() == Some(0) => {}
+            Value::Number(number) => self.push(name, &format!("{prefix}{number}")),
+            Value::Bool(true) => self.push(name, &format!("{prefix}yes")),
+            Value::String(text) => self.push(name, &format!("{prefix}{text}")),
+            Value::Array(items) => {
+                for item in items {
+                    self.push_json(name, prefix, item);
+                }
+            }
+            Value::Object(members) => {
+                for (key, member) in members {
+                    self.push_json(name, &format!("{prefix}{key}="), member);
+                }
+            }
+        }
+    }
+
     /// Adds a row, unless the value is empty, such as the id that a new object would have in a dry
     /// run.
     pub(crate) fn push(&mut self, name: &str, value: &str) {

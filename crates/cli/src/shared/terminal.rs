@@ -9,6 +9,8 @@ use std::{
 use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 use futures_util::{Stream, TryStreamExt as _};
+use prost::{Message, Name};
+use quorid_admin::json::{self, Json};
 use quorid_api::Error;
 use quorid_lab::{
     LabError,
@@ -145,6 +147,24 @@ impl CliOutputWriter {
         self.line(TextTable::from_items(items, columns).to_string())
     }
 
+    /// Prints messages of the API: each as one line of JSON, or else as a table of these JSON keys.
+    pub(crate) fn messages<M: Message + Name + 'static>(
+        self,
+        items: &[M],
+        keys: &[&str],
+    ) -> CommandResult {
+        if self.is_json() {
+            items.iter().try_for_each(|item| self.json(&Json(item)))?;
+            return self.flush();
+        }
+        let headings: Vec<_> = keys.iter().map(|key| key.replace('_', " ")).collect();
+        let mut table = TextTable::new(&headings.iter().map(String::as_str).collect::<Vec<_>>());
+        for item in items.iter().map(json::to_value) {
+            table.row(keys.iter().map(|key| cell(&item[key])));
+        }
+        self.line(table.to_string())
+    }
+
     /// Prints one of several records: as one line of JSON, or else as its `text`, with an empty
     /// line between two records.
     pub(crate) fn record<T: Serialize>(
@@ -195,6 +215,16 @@ impl CliOutputWriter {
         };
         // If standard error is closed, the line cannot be shown, so the error is ignored.
         let _ = writeln!(anstream::stderr().lock(), "{line}");
+    }
+}
+
+fn cell(json: &Value) -> String {
+    match json {
+        Value::Null => String::new(),
+        Value::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(", "),
+        Value::Number(_) | Value::Object(_) => json.to_string(),
     }
 }
 

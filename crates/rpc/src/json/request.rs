@@ -10,7 +10,7 @@ use prost::Message as _;
 use prost_types::FieldMask;
 use quorid_admin::json::{
     reader::{Reader, put_bytes, put_number},
-    shape::{Count, Field, Shape},
+    shape::Count,
 };
 use quorid_directory::ObjectKind;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
@@ -131,7 +131,7 @@ fn put_query(route: &Route, query: &str, message: &mut Vec<u8>) -> Result<bool, 
     for (key, text) in form_urlencoded::parse(query.as_bytes()) {
         let field = fields.iter().find(|field| field.key == key);
         let value = match field.filter(|field| !field.rule.output) {
-            Some(field) => from_text(field, &text),
+            Some(field) => field.parse(&text),
             None if key == DRY_RUN && route.is_write() => {
                 let flag = text.parse().map(Value::Bool);
                 flag.map_err(|_| Problem::invalid(DRY_RUN, "expected true or false"))?
@@ -151,19 +151,6 @@ fn put_query(route: &Route, query: &str, message: &mut Vec<u8>) -> Result<bool, 
     }
     message.extend(Reader::new(false).object(&route.query, json)?);
     Ok(dry_run)
-}
-
-/// Converts the text of a parameter to JSON. Text of the wrong type stays text, and is rejected
-/// like that in a body.
-fn from_text(field: &Field, text: &str) -> Value {
-    let parsed = if matches!(field.shape, Shape::Bool) {
-        text.parse().map(Value::Bool).ok()
-    } else if matches!(field.shape, Shape::Integer(_)) {
-        text.parse().map(Value::Number).ok()
-    } else {
-        None
-    };
-    parsed.unwrap_or_else(|| text.into())
 }
 
 /// Returns the content type in lower case, without its parameters.
@@ -267,7 +254,7 @@ fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>
 fn put_target(target: &Target, text: &str, message: &mut Vec<u8>) -> Result<(), Problem> {
     let Target { parents, field } = target;
     let mut encoded = Vec::new();
-    Reader::value(field, field.number, from_text(field, text), &mut encoded)
+    Reader::value(field, field.number, field.parse(text), &mut encoded)
         .map_err(|problem| problem.within(&field.key))?;
     for parent in parents.iter().rev() {
         let inner = std::mem::take(&mut encoded);

@@ -2,8 +2,9 @@
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
-    ChangeAuthor, ClearTextPassword, CommandOutcome, Effect, ObjectId, ObjectView as _, Operation,
-    Principal, Rejection, RequestFingerprint, RequestId, Revision, StateView as _, StoredHash,
+    ChangeAuthor, ClearTextPassword, CommandOutcome, Effect, FeatureLevel, ObjectId,
+    ObjectView as _, Operation, Principal, Rejection, RequestFingerprint, RequestId, Revision,
+    StateView as _, StoredHash,
 };
 use sha2::{Digest as _, Sha256};
 
@@ -78,6 +79,11 @@ impl DirectoryService {
             }
         }
         Ok(Some(request))
+    }
+
+    /// Returns the feature level that this server has applied.
+    pub fn level(&self) -> Result<FeatureLevel, ServiceError> {
+        Ok(self.node.read()?.level()?)
     }
 
     /// Uses up the key of a request that has succeeded.

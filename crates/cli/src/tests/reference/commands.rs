@@ -3,10 +3,10 @@
 use clap::{Arg, Command};
 
 use super::{assert_current, code_block, code_list, inline, page, table};
-use crate::help::{PARTS, SHORT_FORMS};
-
-/// Headings of the options that most commands share.
-const SHARED: [&str; 2] = ["Client options", "Output options"];
+use crate::{
+    help::{PARTS, SHORT_FORMS},
+    shared::options::SHARED_HEADINGS,
+};
 
 #[test]
 fn the_page_of_commands_is_current() {
@@ -26,7 +26,7 @@ fn the_page_of_commands_is_current() {
         .get_arguments()
         .filter(|arg| {
             arg.get_help_heading()
-                .is_some_and(|heading| SHARED.contains(&heading))
+                .is_some_and(|heading| SHARED_HEADINGS.contains(&heading))
         })
         .collect();
     let mut blocks = vec![

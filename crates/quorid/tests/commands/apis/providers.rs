@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorid_api::{Code, Error};
+use quorid_api::{Code, Error, proto::CreateProviderRequest};
 use serde_json::json;
 
 use super::BILLING;
@@ -34,7 +34,7 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
         json!(["email_domain=example.org", "organisation=acme"])
     );
     assert_eq!(
-        (&changed["state"], &changed["creates"]),
+        (&changed["state"], &changed["create_accounts"]),
         (&json!("active"), &json!(true))
     );
     assert_eq!(directory.object("provider list")["id"], changed["id"]);
@@ -44,8 +44,12 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
     // A second creation that has passed the command's own check must not replace the first.
     let client = directory.cluster.admin().expect("a client");
     let mut stored = client.providers(Some("github")).await.expect("listed");
-    let settings = stored.remove(0).settings.expect("settings");
-    let second = client.create_provider(settings, "other").await;
+    let request = CreateProviderRequest {
+        provider: stored.pop(),
+        client_secret: "other".to_owned(),
+        ..CreateProviderRequest::default()
+    };
+    let second = client.call(request).await;
     assert!(
         matches!(&second, Err(Error::Rejected(why)) if why.code == Code::AlreadyExists),
         "{second:?}"
@@ -116,13 +120,15 @@ async fn options_and_files_set_the_permissions_of_a_provider() {
     let apply = format!("apply {}", file.display());
     let permissions = || {
         let shown = directory.object("provider show github");
-        ["allows_local_logins", "allows_guests", "confirms_names"].map(|key| shown[key] == true)
+        ["allow_local_logins", "allow_guests", "confirm_names"].map(|key| shown[key] == true)
     };
 
     directory.printed(&apply);
     assert_eq!(permissions(), [false, false, true]);
     directory.printed("provider modify github --allow-local-logins --allow-guests");
     assert_eq!(permissions(), [true; 3]);
+    directory.printed("provider modify github --allow-guests=false");
+    assert_eq!(permissions(), [true, false, true]);
     directory.printed(&apply);
     assert_eq!(permissions(), [false, false, true]);
 

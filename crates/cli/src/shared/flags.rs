@@ -1,0 +1,219 @@
+//! Flags that are derived from the fields of an API message, and the options `ui` of `json.proto`.
+
+use std::{
+    ffi::{OsStr, OsString},
+    fmt,
+    marker::PhantomData,
+    path::Path,
+};
+
+use clap::{
+    Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, ValueHint,
+    builder::{PossibleValue, PossibleValuesParser, Resettable, Str},
+    value_parser,
+};
+use prost::{Message, Name};
+use prost_types::FieldMask;
+use quorid_admin::json::{
+    self,
+    shape::{Count, Field, Object, Shape},
+};
+use quorid_api::proto::{UiRule, ui_rule::Source};
+use serde_json::{Map, Value};
+
+use super::{
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    files::read_file,
+    options::SHARED_HEADINGS,
+    password,
+};
+
+/// A message of the API.
+pub(crate) trait WithFlags: Message + Name + Default + 'static {}
+
+impl<M: Message + Name + Default + 'static> WithFlags for M {}
+
+/// A flag for each field of `M` that has the option `ui`.
+///
+/// A flag replaces the field's value, and `''` clears it. A list takes one flag for each entry, and
+/// a boolean is turned off with `--flag=false`.
+pub(crate) struct Flags<M> {
+    matches: ArgMatches,
+    message: PhantomData<fn() -> M>,
+}
+
+impl<M: WithFlags> Flags<M> {
+    /// Returns a message with the given values, and the names of their fields. Reads the files that
+    /// the flags name.
+    pub(crate) fn read(&self) -> CommandResult<(M, FieldMask)> {
+        let object = Object::for_message::<M>();
+        let mut members = Map::new();
+        for field in with_flags(&object) {
+            if self.matches.contains_id(&field.key) {
+                members.insert(field.key.clone(), value(field, &self.matches)?);
+            }
+        }
+        json::read(members).map_err(|error| {
+            let field = with_flags(&object).find(|field| error.path.first() == Some(&field.key));
+            let flag = field.map_or_else(String::new, Field::flag);
+            CommandFailure::usage(format!("--{flag}: {}", error.why))
+        })
+    }
+
+    fn add_to(mut command: Command) -> Command {
+        let object = Object::for_message::<M>();
+        let shared = command.get_arguments().filter(|arg| {
+            arg.get_help_heading()
+                .is_some_and(|heading| SHARED_HEADINGS.contains(&heading))
+        });
+        let shared: Vec<_> = shared.map(|arg| arg.get_id().clone()).collect();
+        command = command.args(with_flags(&object).map(|field| argument(field, &object)));
+        // Headings appear in the order of their flags, and `mut_arg` moves a flag to the end.
+        for id in shared {
+            command = command.mut_arg(id, |arg| arg);
+        }
+        command
+    }
+}
+
+/// Requests with secrets have no `Debug`, which deriving would require.
+impl<M> fmt::Debug for Flags<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Flags").finish_non_exhaustive()
+    }
+}
+
+impl<M: WithFlags> Args for Flags<M> {
+    fn augment_args(command: Command) -> Command {
+        // Decoding the API's descriptors would otherwise slow down the start of every command.
+        command.defer(Self::add_to)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl<M> FromArgMatches for Flags<M> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(Self {
+            matches: matches.clone(),
+            message: PhantomData,
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        self.matches = matches.clone();
+        Ok(())
+    }
+}
+
+fn with_flags(object: &Object) -> impl Iterator<Item = &Field> {
+    let fields = object.keyed_fields().into_iter();
+    fields.filter(|field| field.ui.as_ref().is_some_and(|ui| !ui.no_flag))
+}
+
+fn argument(field: &Field, object: &Object) -> Arg {
+    let ui = field.ui.clone().unwrap_or_default();
+    let is_list = matches!(field.count, Count::List | Count::Map);
+    let mut help = field.description.replace("\n\n", " ");
+    for other in with_flags(object) {
+        help = help.replace(&format!("`{}`", other.key), &format!("--{}", other.flag()));
+    }
+    if ui.source() != Source::Unspecified {
+        help += " Read from this file.";
+    }
+    if is_list {
+        help += " May be repeated.";
+    }
+    let heading = if ui.section.is_empty() {
+        Resettable::Reset
+    } else {
+        Resettable::Value(Str::from(&ui.section))
+    };
+    let arg = Arg::new(field.key.clone())
+        .long(field.flag())
+        .help(help.trim_end_matches('.').to_owned())
+        .help_heading(heading)
+        .action(if is_list {
+            ArgAction::Append
+        } else {
+            ArgAction::Set
+        });
+    if ui.source() != Source::Unspecified {
+        // Unlike a path, an `OsString` can be empty.
+        return arg
+            .value_name("FILE")
+            .value_hint(ValueHint::FilePath)
+            .value_parser(value_parser!(OsString));
+    }
+    if matches!(field.shape, Shape::Bool) {
+        return arg
+            .value_name("false")
+            .num_args(0..=1)
+            .require_equals(true)
+            .default_missing_value("true")
+            .hide_possible_values(true)
+            .value_parser(["true", "false"]);
+    }
+    let arg = arg.value_name(ui.value);
+    if ui.choice.is_empty() {
+        return arg;
+    }
+    let choices = ui.choice.into_iter().map(PossibleValue::new);
+    let clear = PossibleValue::new("").hide(true);
+    arg.value_parser(PossibleValuesParser::new(choices.chain([clear])))
+}
+
+/// Returns the JSON value of a flag that was given.
+fn value(field: &Field, matches: &ArgMatches) -> CommandResult<Value> {
+    let mut texts = Vec::new();
+    for given in matches.get_raw(&field.key).into_iter().flatten() {
+        if !given.is_empty() {
+            texts.push(text(field, given)?);
+        }
+    }
+    Ok(match field.count {
+        Count::One | Count::Optional => texts.pop().map_or(Value::Null, |text| field.parse(&text)),
+        Count::List => texts.iter().map(|text| field.parse(text)).collect(),
+        Count::Map => map(field, &texts)?.into(),
+    })
+}
+
+fn text(field: &Field, given: &OsStr) -> CommandResult<String> {
+    let path = Path::new(given);
+    match field.ui.as_ref().map(UiRule::source).unwrap_or_default() {
+        Source::Unspecified => Ok(given.to_string_lossy().into_owned()),
+        Source::SecretFile => Ok(password::from_file(path)?.reveal().trim().to_owned()),
+        Source::File => {
+            let action = format!("cannot read `{}`", path.display());
+            let text = read_file(path).or_failure(CommandFailure::input, &action)?;
+            // An empty text would clear the field, which a truncated file must not do.
+            if text.trim().is_empty() {
+                return Err(CommandFailure::input(format!(
+                    "{action}: the file is empty"
+                )));
+            }
+            Ok(text)
+        }
+    }
+}
+
+/// Collects `KEY=VALUE` pairs. If the map's values are lists, a key may be repeated.
+fn map(field: &Field, pairs: &[String]) -> CommandResult<Map<String, Value>> {
+    let mut members = Map::new();
+    for pair in pairs {
+        let Some((key, text)) = pair.split_once('=') else {
+            let why = format!("--{}: `{pair}` has no `=`", field.flag());
+            return Err(CommandFailure::usage(why));
+        };
+        if matches!(field.shape, Shape::AnyList) {
+            let list = members.entry(key).or_insert(Value::Array(Vec::new()));
+            let list = list.as_array_mut().expect("only lists are inserted");
+            list.extend((!text.is_empty()).then(|| text.into()));
+        } else {
+            members.insert(key.to_owned(), field.parse(text));
+        }
+    }
+    Ok(members)
+}
