@@ -59,11 +59,25 @@ impl TargetSpec {
         if let Some(preview) = self.prepare(secret, header, client).await? {
             return Ok(preview);
         }
+        self.set_credential(Control::Secret(secret.to_owned()), client)
+            .await
+    }
+
+    /// Sets the secret or the header, unless another admin has changed the URLs by now.
+    async fn set_credential(&self, credential: Control, client: &Client) -> Result<Receiver> {
         let app = self.app_account();
-        let secret = Control::Secret(secret.to_owned());
+        let protocol = self.protocol.as_str();
         Ok(client
-            .control_receiver(&app, self.protocol.as_str(), secret)
+            .set_target_credential(&app, protocol, credential, &self.address, self.token_url())
             .await?)
+    }
+
+    /// The OAuth token URL; empty if there is none.
+    fn token_url(&self) -> &str {
+        match self.protocol {
+            Protocol::Scim => self.scim.token_address.as_deref().unwrap_or_default(),
+            Protocol::Webhook => "",
+        }
     }
 
     /// Runs all steps of [`add`](Self::add) but the last. In a dry run, returns its result.
@@ -97,12 +111,14 @@ impl TargetSpec {
         if client.is_dry_run() {
             return Ok(Some(self.preview(address)));
         }
-        let send = |control| client.control_receiver(&app, protocol.as_str(), control);
         if self.paused {
-            send(Control::Pause(())).await?;
+            client
+                .control_receiver(&app, protocol.as_str(), Control::Pause(()))
+                .await?;
         }
         if !header.is_empty() {
-            send(Control::Header(header.to_string())).await?;
+            self.set_credential(Control::Header(header.to_string()), client)
+                .await?;
         }
         Ok(None)
     }

@@ -38,8 +38,29 @@ impl Client {
         let request = ControlReceiverRequest {
             app: app.to_string(),
             protocol: protocol.to_owned(),
-            request_id: String::new(),
             control: Some(control),
+            ..ControlReceiverRequest::default()
+        };
+        self.write(request).await
+    }
+
+    /// Sets the secret or the header of a target, unless its URL or its OAuth token URL has another
+    /// scheme, host or port by now. `token_url` is empty if there is none. Only for admins.
+    pub async fn set_target_credential(
+        &self,
+        app: &AccountName,
+        protocol: &str,
+        credential: Control,
+        url: &str,
+        token_url: &str,
+    ) -> Result<Receiver, Error> {
+        let request = ControlReceiverRequest {
+            app: app.to_string(),
+            protocol: protocol.to_owned(),
+            request_id: String::new(),
+            control: Some(credential),
+            expected_url: url.to_owned(),
+            expected_token_url: token_url.to_owned(),
         };
         self.write(request).await
     }

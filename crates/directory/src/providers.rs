@@ -53,6 +53,8 @@ pub enum Step {
         token: TokenId,
         /// The secret, encrypted with the cluster secret.
         secret: Vec<u8>,
+        /// If set, the step is rejected unless the provider has this issuer.
+        issuer: Option<String>,
     },
     /// A user links their own account, shortly after a login or with a password reset link.
     Link(Link),

@@ -29,12 +29,12 @@ pub(crate) mod secret_path;
 use strum::{Display, IntoStaticStr};
 
 use crate::{
-    engine::command::ObjectSelector,
+    engine::{command::ObjectSelector, destinations::is_same_origin},
     model::{
         Revision, Time,
         id::ObjectId,
         object::DirectoryObject,
-        schema::{AttributeNumber, SCIM_ADDRESS, WEBHOOK_ADDRESS},
+        schema::{AttributeNumber, SCIM_ADDRESS, SCIM_TOKEN_ADDRESS, WEBHOOK_ADDRESS},
     },
 };
 
@@ -353,4 +353,27 @@ pub struct ControlRequest {
     pub protocol: Protocol,
     /// The change.
     pub control: Control,
+    /// If set, the request is rejected unless the target still has this destination.
+    pub destination: Option<Destination>,
+}
+
+/// The URLs to which a target's SCIM token or header is sent. Only their origins count.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Destination {
+    /// Base URL of the SCIM server, or URL of the webhook.
+    pub url: String,
+    /// OAuth token URL of a SCIM target; empty if there is none.
+    pub token_url: String,
+}
+
+impl Destination {
+    /// Whether the app's target for this protocol has this destination.
+    fn matches(&self, app: &DirectoryObject, protocol: Protocol) -> bool {
+        let token_url = match protocol {
+            Protocol::Scim => app.text(SCIM_TOKEN_ADDRESS),
+            Protocol::Webhook => "",
+        };
+        is_same_origin(&self.url, app.text(protocol.url_attribute()))
+            && is_same_origin(&self.token_url, token_url)
+    }
 }

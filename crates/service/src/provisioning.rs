@@ -15,8 +15,8 @@ mod status;
 
 use data_encoding::BASE64;
 use quorid_directory::{
-    ObjectSelector, Operation, Principal, RequestId, Revision, StateView as _,
-    provisioning::{Control, ControlRequest, Protocol, TargetId},
+    FeatureLevel, ObjectSelector, Operation, Principal, RequestId, Revision, StateView as _,
+    provisioning::{Control, ControlRequest, Destination, Protocol, TargetId},
 };
 use quorid_storage::Fault;
 use zeroize::Zeroizing;
@@ -142,8 +142,21 @@ impl Deliveries<'_> {
     pub async fn control(
         self,
         caller: &Caller,
+        target: (&ObjectSelector, Protocol),
+        control: Control,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Status>, Error> {
+        self.control_at(caller, target, control, None, request)
+            .await
+    }
+
+    /// Like [`control`](Self::control), but only if the target has `destination`, if that is set.
+    async fn control_at(
+        self,
+        caller: &Caller,
         (app, protocol): (&ObjectSelector, Protocol),
         mut control: Control,
+        mut destination: Option<Destination>,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
         let (principal, id) = self.find(caller, app, protocol).await?;
@@ -160,11 +173,16 @@ impl Deliveries<'_> {
             (Control::Rewind(to), Protocol::Webhook) => *to = self.last_change_until(*to)?,
             _ => {}
         }
+        // Servers of the previous release cannot check it, and a dry run has not stored the URL.
+        if caller.dry_run || self.service.node.read()?.level()? < FeatureLevel::SAFE_DEFAULTS {
+            destination = None;
+        }
         let app = ObjectSelector::AccountId(id.app);
         let operation = Operation::ControlTarget(ControlRequest {
             app,
             protocol,
             control,
+            destination,
         });
         let accepted = self
             .service
@@ -174,12 +192,14 @@ impl Deliveries<'_> {
         Ok(accepted.answer(view.status()?))
     }
 
-    /// Sets the bearer token of a SCIM target, or the signing secret of webhooks.
+    /// Sets the bearer token of a SCIM target, or the signing secret of webhooks. A caller that has
+    /// just stored the target's URLs passes them as `destination`.
     pub async fn set_secret(
         self,
         caller: &Caller,
         (app, protocol): (&ObjectSelector, Protocol),
         secret: &str,
+        destination: Option<Destination>,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
         // Authorize before the secret is checked and encrypted, although `control` does it again.
@@ -187,7 +207,7 @@ impl Deliveries<'_> {
         check_secret(protocol, secret)?;
         let control = Control::SetSecret(self.encrypt(secret)?);
         let status = self
-            .control(caller, (app, protocol), control, request)
+            .control_at(caller, (app, protocol), control, destination, request)
             .await?;
         self.check_key_reuse(caller, id, request, |target| {
             target
@@ -199,12 +219,13 @@ impl Deliveries<'_> {
     }
 
     /// Sets the header with which a webhook endpoint authenticates the sender. An empty value
-    /// removes it.
+    /// removes it. `destination` is as in [`set_secret`](Self::set_secret).
     pub async fn set_header(
         self,
         caller: &Caller,
         (app, protocol): (&ObjectSelector, Protocol),
         header: &str,
+        destination: Option<Destination>,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
         // Authorize first, as in `set_secret`.
@@ -217,7 +238,7 @@ impl Deliveries<'_> {
         };
         let control = Control::SetHeader(encrypted);
         let status = self
-            .control(caller, (app, protocol), control, request)
+            .control_at(caller, (app, protocol), control, destination, request)
             .await?;
         self.check_key_reuse(caller, id, request, |target| {
             target.header.as_str() == header.as_str()

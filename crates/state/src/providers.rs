@@ -16,7 +16,8 @@ use super::{
 
 stored_oneof! {
     Step as provider_step::Step, required as "provider.step" {
-        SetSecret { provider, token, secret } => SetSecret(proto::ProviderSecret { provider, token, secret }),
+        SetSecret { provider, token, secret, issuer } =>
+            SetSecret(proto::ProviderSecret { provider, token, secret, issuer }),
         Link(link) => Link(link),
         Revoke(link) => Revoke(link),
         Adopt { link, external_id } => Adopt(proto::ProviderAdoption { link, external_id }),

@@ -14,8 +14,8 @@ use prost::Message as _;
 use quorid_directory::{
     ObjectId, Revision, Time,
     provisioning::{
-        Control, ControlRequest, CopyChange, CopyState, Features, Item, Pause, Progress, Protocol,
-        ProvisioningTarget, Recheck, RemoteCopy, Report, SentNames, TargetId,
+        Control, ControlRequest, CopyChange, CopyState, Destination, Features, Item, Pause,
+        Progress, Protocol, ProvisioningTarget, Recheck, RemoteCopy, Report, SentNames, TargetId,
     },
 };
 use quorid_storage::{
@@ -283,7 +283,8 @@ stored_struct! {
         target as receiver, base_revision as after, progress, is_gone, copies,
     }
 }
-stored_struct! { ControlRequest as ControlReceiver { app, protocol, control } }
+stored_struct! { ControlRequest as ControlReceiver { app, protocol, control, destination } }
+stored_struct! { Destination as Destination { url, token_url } }
 
 stored! {
     Features as u32: |features| features.0, |field| Ok(Self(field));

@@ -29,6 +29,10 @@ pub(super) struct Step {
     /// The app, with only those attributes that store the target.
     app: Object,
     protocol: Protocol,
+    /// The URL that the secret and the header are for; empty for a removal.
+    url: String,
+    /// The OAuth token URL that the secret is for; empty if there is none.
+    token_url: String,
     /// The secret to send. `None` keeps the stored one.
     secret: Option<Password>,
     /// A webhook's HTTP header to send. `None` keeps the stored one.
@@ -89,6 +93,8 @@ impl Step {
             difference: difference.with_history(Kind::Service.history(&entry.app)),
             app,
             protocol,
+            url: address.clone(),
+            token_url: token_url.to_owned(),
             secret,
             header,
         }))
@@ -102,6 +108,8 @@ impl Step {
             difference: Difference::one_sided(Action::Delete, "receiver", name)
                 .with_history(Kind::Service.history(name)),
             protocol,
+            url: String::new(),
+            token_url: String::new(),
             secret: None,
             header: None,
         })
@@ -119,7 +127,10 @@ impl Step {
             // Set the header first: a new target starts receiving requests as soon as it has its
             // secret.
             let app = AccountName::meant_by(&stored.id);
-            let send = |control| client.control_receiver(&app, self.protocol.as_str(), control);
+            let protocol = self.protocol.as_str();
+            let send = |credential| {
+                client.set_target_credential(&app, protocol, credential, &self.url, &self.token_url)
+            };
             if let Some(header) = &self.header {
                 send(Control::Header(header.reveal().to_owned())).await?;
             }

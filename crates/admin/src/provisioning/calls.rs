@@ -10,7 +10,7 @@ use quorid_api::proto::{
 use quorid_directory::{
     DirectoryObject, Revision, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES,
     SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME,
-    provisioning::{Control, Features, Protocol},
+    provisioning::{Control, Destination, Features, Protocol},
 };
 use quorid_outbound::provisioning::Findings;
 use quorid_service::{
@@ -54,6 +54,10 @@ impl Call<'_> {
         );
         let deliveries = self.service.deliveries();
         let id = convert::request_id(&request.request_id)?;
+        let destination = (!request.expected_url.is_empty()).then(|| Destination {
+            url: request.expected_url.trim().to_owned(),
+            token_url: request.expected_token_url.trim().to_owned(),
+        });
         let control = match request.control {
             Some(RequestedControl::Pause(())) => Control::Pause,
             Some(RequestedControl::Resume(())) => Control::Resume,
@@ -63,14 +67,14 @@ impl Call<'_> {
             Some(RequestedControl::Secret(secret)) => {
                 let secret = Zeroizing::new(secret);
                 return Ok(deliveries
-                    .set_secret(self.caller, selector, &secret, id)
+                    .set_secret(self.caller, selector, &secret, destination, id)
                     .await?
                     .map(target));
             }
             Some(RequestedControl::Header(header)) => {
                 let header = Zeroizing::new(header);
                 return Ok(deliveries
-                    .set_header(self.caller, selector, &header, id)
+                    .set_header(self.caller, selector, &header, destination, id)
                     .await?
                     .map(target));
             }

@@ -73,13 +73,8 @@ impl Call<'_> {
         }
         let control = Control::Secret(secret.text.to_string());
         let id = call.last_command().map(|id| id.to_string());
-        self.control(
-            app.clone(),
-            target.protocol.clone(),
-            control,
-            id.unwrap_or_default(),
-        )
-        .await?;
+        self.set_target_credential(&app, &spec, control, id.unwrap_or_default())
+            .await?;
         call.use_up_key().await;
         let stored = self.target(&app, &target.protocol).await?;
         Ok(stored.map(|target| secret.into_response(target)))
@@ -121,27 +116,27 @@ impl Call<'_> {
             etag: Some(request.etag).filter(|etag| !etag.is_empty()),
             ..account_update(app.clone(), edits)
         };
-        let control = |control| {
-            let protocol = given.protocol.clone();
-            self.control(app.to_string(), protocol, control, String::new())
-        };
+        let app = app.to_string();
+        let set = |credential| self.set_target_credential(&app, &spec, credential, String::new());
         if sets_header && old.address != target.address {
             // Neither URL may get the header of the other, so the webhook has none in between.
             client.dry_run().update_account(update.clone()).await?;
-            control(Control::Header(String::new())).await?;
+            let no_header = Control::Header(String::new());
+            self.control(app.clone(), given.protocol, no_header, String::new())
+                .await?;
         }
         client.update_account(update).await?;
         if sets_header {
-            control(Control::Header(merged.header)).await?;
+            set(Control::Header(merged.header)).await?;
         }
         if !secret.is_empty() {
-            control(Control::Secret(secret.to_string())).await?;
+            set(Control::Secret(secret.to_string())).await?;
         }
         call.use_up_key().await;
         if self.caller.dry_run {
             return self.at_current_revision(target);
         }
-        self.target(&app.to_string(), &target.protocol).await
+        self.target(&app, &target.protocol).await
     }
 
     pub(crate) async fn delete_target(self, request: proto::DeleteTargetRequest) -> CallResult<()> {
@@ -238,6 +233,26 @@ impl Call<'_> {
             protocol,
             request_id,
             control: Some(control),
+            ..proto::ControlReceiverRequest::default()
+        })
+        .await
+    }
+
+    /// Sets the secret or the header, unless another admin has changed the URLs of `spec` by now.
+    async fn set_target_credential(
+        self,
+        app: &str,
+        spec: &TargetSpec,
+        credential: Control,
+        request_id: String,
+    ) -> CallResult<Receiver> {
+        self.control_receiver(proto::ControlReceiverRequest {
+            app: app.to_owned(),
+            protocol: spec.protocol.to_string(),
+            request_id,
+            control: Some(credential),
+            expected_url: spec.address.clone(),
+            expected_token_url: spec.token_url().to_owned(),
         })
         .await
     }
@@ -269,8 +284,7 @@ fn check_destination(
     sets_secret: bool,
     sets_header: bool,
 ) -> Result<(), CallError> {
-    let token_url = new.scim.token_address.as_deref().unwrap_or_default();
-    if keeps_credential(stored, &new.address, token_url) {
+    if keeps_credential(stored, &new.address, new.token_url()) {
         return Ok(());
     }
     let missing = match new.protocol {

@@ -137,6 +137,9 @@ pub(crate) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
             .with("account_id", account)
             .with("expected_etag", expected.etag())
             .with("actual_etag", actual.etag()),
+        Rejection::DestinationChanged { account } => {
+            info(Aborted, Reason::EtagMismatch).with("account_id", account)
+        }
         Rejection::PasswordNeeded { .. } => info(Unauthenticated, Reason::PasswordNeeded),
         Rejection::PasswordChanged { .. } => info(Unauthenticated, Reason::WrongPassword),
         Rejection::TokenNotFound { token } => {

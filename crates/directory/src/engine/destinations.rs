@@ -2,6 +2,9 @@
 //!
 //! **Invariant:** a stored secret goes only where it went when an admin supplied it, whichever
 //! command changes the URL. Otherwise an admin could have it sent to a server of their own.
+//!
+//! One command stores a URL, and a later one its secret. The later one names the URL, and is
+//! rejected if another admin has changed it in between.
 
 use crate::{
     authentication::token::TokenPurpose,

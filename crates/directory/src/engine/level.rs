@@ -190,6 +190,14 @@ impl Operation {
             }
             Self::IssueAdminToken(_) | Self::RecordRequest(_) => true,
             Self::AddTimedMembers(timed) => timed.expires.is_some(),
+            Self::ControlTarget(request) => request.destination.is_some(),
+            Self::Provider(step) => matches!(
+                **step,
+                crate::providers::Step::SetSecret {
+                    issuer: Some(_),
+                    ..
+                }
+            ),
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }
             | Self::Delete { .. }
@@ -205,7 +213,6 @@ impl Operation {
             | Self::ChangeSourceMembers(_)
             | Self::Join(_)
             | Self::RunDueTask
-            | Self::ControlTarget(_)
             | Self::ReportDeliveries(_)
             | Self::RecheckTargets(_)
             | Self::MarkDone(_)
@@ -216,7 +223,6 @@ impl Operation {
             | Self::ReleaseGrant { .. }
             | Self::EndStaleLogins { .. }
             | Self::NoteSweep(_)
-            | Self::Provider(_)
             | Self::Import(_)
             | Self::LogIn(_)
             | Self::CountWrongCode { .. }

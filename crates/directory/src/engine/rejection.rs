@@ -219,6 +219,14 @@ pub enum Rejection {
         /// The current version of the object.
         actual: Revision,
     },
+    /// A secret is for a URL that the identity provider or the provisioning target no longer has.
+    #[error(
+        "the secret was not stored, because the URL of {account} has changed; check the URL before you retry"
+    )]
+    DestinationChanged {
+        /// Id of the service account of the provider or the app.
+        account: ObjectId,
+    },
     /// The account has a password, and the client did not log in with it. Also returned to users
     /// who would be locked out by removing their last passkey.
     #[error("account {account} is protected by a password; provide its password")]
@@ -435,7 +443,9 @@ impl Rejection {
             Self::NotFound { .. } | Self::NotDeleted { .. } | Self::TokenNotFound { .. } => {
                 RejectionClass::NotFound
             }
-            Self::VersionMismatch { .. } | Self::ChangedSince { .. } => RejectionClass::Conflict,
+            Self::VersionMismatch { .. }
+            | Self::DestinationChanged { .. }
+            | Self::ChangedSince { .. } => RejectionClass::Conflict,
             Self::MembersNotSettled { .. } | Self::StagingFailed { .. } => RejectionClass::Busy,
             Self::AttributeExists { .. }
             | Self::NotReserved { .. }
@@ -482,6 +492,7 @@ impl Rejection {
             | Self::Delegation(_)
             | Self::NotReserved { .. }
             | Self::SourceExists { .. }
+            | Self::DestinationChanged { .. }
             | Self::WrongKind { .. }
             | Self::GroupCycle { .. }
             | Self::NoChange { .. }

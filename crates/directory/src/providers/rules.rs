@@ -45,8 +45,8 @@ use crate::{
         object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey},
         schema::{
             EXTERNAL_ID, FAMILY_NAME, FOLLOWS_CLAIM, GIVEN_NAME, LOGIN_NAME, MAIL, PROVIDER_ADMITS,
-            PROVIDER_CREATES, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_TRUSTED_AMR, REAL_NAME,
-            ROLE, SSH_PUBLIC_KEY,
+            PROVIDER_CREATES, PROVIDER_ISSUER, PROVIDER_LINK, PROVIDER_LINKS_BY,
+            PROVIDER_TRUSTED_AMR, REAL_NAME, ROLE, SSH_PUBLIC_KEY,
         },
         value::AttributeValue,
     },
@@ -60,7 +60,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 provider,
                 token,
                 secret,
-            } => self.set_provider_secret(*provider, *token, secret),
+                issuer,
+            } => self.set_provider_secret(*provider, *token, secret, issuer.as_deref()),
             Step::Link(link) => self.link_own(link),
             Step::Adopt { link, external_id } => self.adopt(link, external_id),
             Step::Create { link, id, edits } => self.create_linked(link, *id, edits),
@@ -81,10 +82,21 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     /// Stores the client secret as a token of the provider's account, in place of the previous one.
-    fn set_provider_secret(self, provider: ObjectId, id: TokenId, secret: &[u8]) -> RuleResult<V> {
+    fn set_provider_secret(
+        self,
+        provider: ObjectId,
+        id: TokenId,
+        secret: &[u8],
+        issuer: Option<&str>,
+    ) -> RuleResult<V> {
         self.check_permissions(Action::Operate)?;
         let provider = find_account(self.view, provider)?;
         require(is_provider(&provider), Refusal::NotAllowed)?;
+        if issuer.is_some_and(|issuer| issuer != provider.text(PROVIDER_ISSUER)) {
+            return reject(Rejection::DestinationChanged {
+                account: provider.id,
+            });
+        }
         let is_secret = |token: &AccountToken| token.purpose == TokenPurpose::ProviderSecret;
         let mut events = end_tokens(self.view, self.stamp.time, &provider.id, is_secret)?;
         // No text has this digest, so nobody can present the token.

@@ -17,8 +17,9 @@ use crate::{
     engine::{
         deadline::DueTask,
         event::StateChangeEvent,
-        execute::{OperationExecution, RuleResult, find},
+        execute::{OperationExecution, RuleResult, find, reject},
         level::FeatureLevel,
+        rejection::Rejection,
         view::StateView,
     },
     history::change_record::ChangeRecord,
@@ -156,9 +157,18 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// advances the target's revisions, but changes nothing else.
     pub(crate) fn control_target(self, request: &ControlRequest) -> RuleResult<V> {
         self.check_permissions(Action::Operate)?;
-        let app = find(self.view, &request.app)?.id;
+        let app = find(self.view, &request.app)?;
         let protocol = request.protocol;
-        let Some(mut target) = self.view.provisioning_target(&TargetId { app, protocol })? else {
+        if let Some(destination) = &request.destination
+            && !destination.matches(&app, protocol)
+        {
+            return reject(Rejection::DestinationChanged { account: app.id });
+        }
+        let id = TargetId {
+            app: app.id,
+            protocol,
+        };
+        let Some(mut target) = self.view.provisioning_target(&id)? else {
             return Ok(self.no_change());
         };
         let progress = &mut target.progress;

@@ -66,6 +66,7 @@ fn set_secret(provider: u8, token: u8) -> Step {
         provider: account_id(provider),
         token: token_id(token),
         secret: vec![1],
+        issuer: None,
     }
 }
 
@@ -189,6 +190,36 @@ fn a_new_issuer_removes_the_secret_from_level_16_on() {
         assert_eq!(tokens.contains_key(&token_id(ACME)), keeps_secret);
         assert!(tokens.contains_key(&token_id(OTHER)));
     }
+}
+
+#[test]
+fn a_secret_is_stored_only_for_the_issuer_that_the_admin_saw() {
+    let step = Step::SetSecret {
+        provider: account_id(ACME),
+        token: token_id(30),
+        secret: vec![1],
+        issuer: Some("https://idp.example".to_owned()),
+    };
+    let account = account_id(ACME);
+    let changed = Err(Rejection::DestinationChanged { account });
+    for (attribute, value, expected) in [
+        ("provider_admits", "c=d", Ok(())),
+        ("provider_issuer", "https://new.example", changed.clone()),
+        ("provider_issuer", "https://idp.example/tenant", changed),
+    ] {
+        let mut log = directory();
+        log.run(modify("acme", attribute, value)).expect("changed");
+
+        assert_eq!(ask(&mut log, admin(), step.clone()), expected, "{value}");
+
+        let is_stored = log.directory.tokens().contains_key(&token_id(30));
+        assert_eq!(is_stored, expected.is_ok(), "{value}");
+    }
+    let operation = Operation::Provider(Box::new(step));
+    assert_eq!(
+        operation.required_level(),
+        Some(FeatureLevel::SAFE_DEFAULTS)
+    );
 }
 
 #[test]

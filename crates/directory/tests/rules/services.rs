@@ -6,9 +6,9 @@ use crate::support::{
 };
 use crate::tokens::ask_at;
 use quorid_directory::{
-    Action, ObjectKind, Operation, Principal, Rejection, Role, SchemaViolation, StateView as _,
-    Time, authorize,
-    provisioning::{Control, ControlRequest, Protocol, TargetId},
+    Action, FeatureLevel, ObjectKind, Operation, Principal, Rejection, Role, SchemaViolation,
+    StateView as _, Time, authorize,
+    provisioning::{Control, ControlRequest, Destination, Protocol, TargetId},
 };
 
 fn create_service(id: u8, name: &str) -> Operation {
@@ -106,6 +106,7 @@ fn a_target_keeps_its_credential_only_at_the_same_origin() {
                 Scim => Control::SetSecret(vec![1]),
                 Webhook => Control::SetHeader(vec![1]),
             },
+            destination: None,
         });
         ask_at(&mut log, 1, admin(), control).result.expect("set");
 
@@ -119,6 +120,52 @@ fn a_target_keeps_its_credential_only_at_the_same_origin() {
         let target = target.expect("it stays");
         let has_credential = !target.secrets.is_empty() || !target.header.is_empty();
         assert_eq!(has_credential, is_kept, "{attribute}={url}");
+    }
+}
+
+#[test]
+fn a_credential_is_stored_only_for_the_origin_that_the_admin_saw() {
+    use Protocol::{Scim, Webhook};
+    for (protocol, attribute, url, is_stored) in [
+        (Scim, "scim_address", "https://wiki.example/v2", true),
+        (Scim, "scim_address", "https://other.example/in", false),
+        (Scim, "scim_token_address", "https://other.example", false),
+        (Scim, "webhook_address", "https://other.example", true),
+        (Webhook, "scim_token_address", "https://other.example", true),
+        (Webhook, "webhook_address", "https://other.example", false),
+    ] {
+        let mut log = CommandExecutingTestDirectory::new();
+        log.run(create_service(1, "wiki")).expect("created");
+        let urls = ["scim_address", "webhook_address"];
+        let edits = urls.map(|name| set(name, "https://wiki.example/in")).into();
+        log.run(change(by_login("wiki"), edits)).expect("added");
+        let edits = vec![set(attribute, url)];
+        log.run(change(by_login("wiki"), edits)).expect("moved");
+        let control = Operation::ControlTarget(ControlRequest {
+            app: by_login("wiki"),
+            protocol,
+            control: match protocol {
+                Scim => Control::SetSecret(vec![1]),
+                Webhook => Control::SetHeader(vec![1]),
+            },
+            destination: Some(Destination {
+                url: "https://wiki.example/in".to_owned(),
+                token_url: String::new(),
+            }),
+        });
+        assert_eq!(control.required_level(), Some(FeatureLevel::SAFE_DEFAULTS));
+
+        let result = ask_at(&mut log, 1, admin(), control).result;
+
+        let app = account_id(1);
+        let expected = (!is_stored).then_some(Rejection::DestinationChanged { account: app });
+        assert_eq!(result.err(), expected, "{attribute}={url}");
+        let Ok(target) = log
+            .directory
+            .provisioning_target(&TargetId { app, protocol });
+        let target = target.expect("it stays");
+        let has_credential = !target.secrets.is_empty() || !target.header.is_empty();
+        assert_eq!(has_credential, is_stored, "{attribute}={url}");
     }
 }
 

@@ -240,12 +240,15 @@ impl Providers<'_> {
         if !secret.is_empty() {
             // The secret is stored in a token of the service account. It needs only a new id.
             let (token_id, _) = service.tokens().generate();
+            // Another admin may have changed the issuer since the settings were stored.
+            let checks_issuer = service.node.read()?.level()? >= FeatureLevel::SAFE_DEFAULTS;
             let step = Step::SetSecret {
                 provider: saved.value.object.id,
                 token: token_id,
                 secret: service
                     .sso()
                     .encrypt(&own_issuer, SECRET, secret.as_bytes()),
+                issuer: checks_issuer.then(|| settings.issuer.trim().to_owned()),
             };
             let operation = Operation::Provider(Box::new(step));
             service

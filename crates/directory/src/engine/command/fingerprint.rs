@@ -251,6 +251,7 @@ impl Operation {
                 .bytes(cursor.account.as_bytes()),
             Operation::RecordRequest(fingerprint) => hash.tag(58).bytes(fingerprint.as_bytes()),
             Operation::RunDueTask => hash.tag(43),
+            // The destination is left out, because a retry may have one only after an upgrade.
             Operation::ControlTarget(control) => {
                 hash.tag(44)
                     .selector(&control.app)

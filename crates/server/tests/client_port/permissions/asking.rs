@@ -371,8 +371,8 @@ impl AuthorizationTestGrpcClient {
                 let request = ControlReceiverRequest {
                     app,
                     protocol,
-                    request_id: String::new(),
                     control,
+                    ..ControlReceiverRequest::default()
                 };
                 client.control_receiver(self.by(request)).await.map(drop)
             }

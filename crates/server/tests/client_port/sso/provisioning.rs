@@ -97,6 +97,17 @@ async fn an_active_namesake_is_reported_and_not_confirmed() {
     created.expect("created");
     testbed.set("gitea", "scim_address", &address).await;
     let secret = Control::Secret("token".to_owned());
+    let for_another_url = ControlReceiverRequest {
+        app: "accounts/login:gitea".to_owned(),
+        protocol: "scim".to_owned(),
+        control: Some(secret.clone()),
+        expected_url: "https://gitea.example/scim".to_owned(),
+        ..ControlReceiverRequest::default()
+    };
+    let rejected = DeliveriesClient::new(testbed.admin.clone())
+        .control_receiver(for_another_url)
+        .await;
+    assert_eq!(rejected.expect_err("rejected").code(), tonic::Code::Aborted);
     control(&testbed, secret, |status| status.read_time.is_some()).await;
     testbed.set("ana", "disabled", "true").await;
     assert!(!receipt(&testbed).await.contains(&true));

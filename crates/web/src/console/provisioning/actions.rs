@@ -116,7 +116,7 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
         let target = (&ObjectSelector::AccountId(app), protocol);
         let deliveries = visit.service().deliveries();
         deliveries
-            .set_secret(&caller, target, &secret, None)
+            .set_secret(&caller, target, &secret, None, None)
             .await?;
         Ok(match protocol {
             Protocol::Scim => Reply::To(Url::Targets(app).done("saved")),
@@ -147,7 +147,7 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
         visit
             .service()
             .deliveries()
-            .set_header(&caller, target, header, None)
+            .set_header(&caller, target, header, None, None)
             .await?;
         Ok(Reply::To(Url::Targets(app).done("saved")))
     };
