@@ -306,12 +306,13 @@ def etags(site: Site) -> None:
         ("/apps", app, {"display_name": "Changed"}),
         ("/apps", app | {"name": "regrouped-app"}, {"groups": ["engineers"]}),
         ("/providers", {"name": "tagged-idp", "issuer": f"https://{site.closed}/t", "keys": JWKS}, amr),
+        ("/sources", {"name": "tagged-source"}, {"paused": True}),
     ]
     for collection, new, change in rows:
         created = api.send("POST", collection, new, {"If-None-Match": "*"})
         assert created.status == 201, created.body
         check_problem(f"{collection}: duplicate", api.send("POST", collection, new, {"If-None-Match": "*"}), 409)
-        path = f"{collection}/{created.json()['id']}"
+        path = f"{collection}/{created.json().get('id') or new['name']}"
         old = created.headers["ETag"]
         check(f"{collection}: etag in the body", f'"{created.json()["etag"]}"', old)
         check(f"{collection}: etag of GET", api.send("GET", path).headers["ETag"], old)
@@ -344,7 +345,7 @@ def etags(site: Site) -> None:
     old = api.send("GET", "/groups/engineers").headers["ETag"]
     api.call("POST", "/groups/engineers/members", {"members": ["dee"]})
     check_problem("stale members", api.send("DELETE", "/groups/engineers/members/dee", None, {"If-Match": old}), 412)
-    for path, header in [("/settings", "If-Match"), ("/sources/hr", "If-Match"), ("/users/ana", "If-None-Match")]:
+    for path, header in [("/settings", "If-Match"), ("/users/ana", "If-None-Match")]:
         check_problem(f"{path}: {header}", api.send("PATCH", path, {}, {header: '"1"'}), 400, header)
 
 

@@ -11,6 +11,7 @@ use crate::{
     engine::{
         event::StateChangeEvent,
         execute::{ExecutionError, OperationExecution, RuleResult, reject, reject_violation},
+        level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
     },
@@ -43,6 +44,8 @@ pub struct SyncSource {
     pub preview: Option<SourceRun>,
     /// A sync that an admin is waiting for.
     pub request: Option<SyncRequest>,
+    /// Revision of the last change of the settings; `None` if that was below feature level 16.
+    pub settings_revision: Option<Revision>,
 }
 
 /// The configuration of a source.
@@ -130,6 +133,20 @@ pub enum SourceStep {
     Set(SourceSettings),
     /// Removes the source with this name. Its users, groups and holds stay.
     Remove(String),
+    /// Like [`Set`](Self::Set), but rejected unless the source exists and has this version.
+    SetIf {
+        /// The new settings.
+        settings: SourceSettings,
+        /// The expected [version](SyncSource::version).
+        version: Revision,
+    },
+    /// Like [`Remove`](Self::Remove), but rejected unless the source exists and has this version.
+    RemoveIf {
+        /// Name of the source.
+        name: String,
+        /// The expected [version](SyncSource::version).
+        version: Revision,
+    },
     /// Asks the leader to sync an LDAP source. It replaces an earlier request.
     Request {
         /// Name of the source.
@@ -204,6 +221,11 @@ impl SourceRun {
 }
 
 impl SyncSource {
+    /// Version of the settings, from feature level 16 on. A sync does not change it.
+    pub fn version(&self) -> Revision {
+        self.settings_revision.unwrap_or(Revision(1))
+    }
+
     /// Whether the leader should sync now.
     pub fn is_due(&self, now: Time) -> bool {
         // `abs_diff`, because a clock that was set back must not stop the schedule.
@@ -270,9 +292,26 @@ impl SourceStep {
         match self {
             Self::Create(SourceSettings { name, .. })
             | Self::Set(SourceSettings { name, .. })
+            | Self::SetIf {
+                settings: SourceSettings { name, .. },
+                ..
+            }
             | Self::Remove(name)
+            | Self::RemoveIf { name, .. }
             | Self::Request { name, .. }
             | Self::Record { name, .. } => name,
+        }
+    }
+
+    /// The version that the source must have, if the step is conditional.
+    pub(crate) fn expected_version(&self) -> Option<Revision> {
+        match self {
+            Self::SetIf { version, .. } | Self::RemoveIf { version, .. } => Some(*version),
+            Self::Create(_)
+            | Self::Set(_)
+            | Self::Remove(_)
+            | Self::Request { .. }
+            | Self::Record { .. } => None,
         }
     }
 
@@ -293,6 +332,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         let now = self.stamp.time;
         let name = step.name().to_owned();
         let before = self.view.source(&name)?;
+        if let Some(expected) = step.expected_version()
+            && before.as_ref().map(SyncSource::version) != Some(expected)
+        {
+            return reject(Rejection::SourceChanged { name });
+        }
         let new_source = || SyncSource {
             settings: SourceSettings {
                 name: name.clone(),
@@ -306,10 +350,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             SourceStep::Create(_) if before.is_some() => {
                 return reject(Rejection::SourceExists { name });
             }
-            SourceStep::Create(settings) | SourceStep::Set(settings) => source
+            SourceStep::Create(settings)
+            | SourceStep::Set(settings)
+            | SourceStep::SetIf { settings, .. } => source
                 .get_or_insert_with(new_source)
                 .configure(settings, now),
-            SourceStep::Remove(_) => source = None,
+            SourceStep::Remove(_) | SourceStep::RemoveIf { .. } => source = None,
             SourceStep::Request { request, .. } => {
                 if let Some(source) = &mut source
                     && !source.is_file()
@@ -337,15 +383,25 @@ impl<V: StateView> OperationExecution<'_, V> {
         if source == before {
             return Ok(self.no_change());
         }
+        if let Some(source) = &mut source
+            && before
+                .as_ref()
+                .is_none_or(|before| before.settings != source.settings)
+            && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
+        {
+            source.settings_revision = Some(self.revision);
+        }
         if before.is_none() {
             check_limit(DirectoryLimit::Sources, self.view.sources()?.len() + 1)?;
         }
         // Only a change of settings gets a history record. It appears as a change of the single
         // sign-on settings, so there is none unless single sign-on is set up.
         let sso = match step {
-            SourceStep::Create(_) | SourceStep::Set(_) | SourceStep::Remove(_) => {
-                self.view.sso_configuration()?
-            }
+            SourceStep::Create(_)
+            | SourceStep::Set(_)
+            | SourceStep::SetIf { .. }
+            | SourceStep::Remove(_)
+            | SourceStep::RemoveIf { .. } => self.view.sso_configuration()?,
             SourceStep::Request { .. } | SourceStep::Record { .. } => None,
         };
         let change = sso.map(|sso| DirectoryWideChange::SsoConfigured {

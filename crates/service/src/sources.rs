@@ -122,6 +122,11 @@ impl<'a> Sources<'a> {
         Ok(sources.iter().any(|source| source.settings.ldap.is_some()))
     }
 
+    /// Whether the feature level is high enough for changes that expect a version.
+    pub fn has_versions(self) -> Result<bool, ServiceError> {
+        Ok(self.service.node.read()?.level()? >= FeatureLevel::SAFE_DEFAULTS)
+    }
+
     /// Returns the current sources to an admin.
     pub async fn current(
         self,

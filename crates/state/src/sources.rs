@@ -29,6 +29,7 @@ row_bytes! { SyncSource: |source| encode_as::<proto::SyncSource>(source); }
 stored_struct! {
     SyncSource as SyncSource {
         settings, active_since as since_ms, last_success as last_success_ms, last_run, preview, request,
+        settings_revision,
     }
 }
 stored_struct! {
@@ -54,6 +55,8 @@ stored_oneof! {
         Create(settings) => Create(settings),
         Set(settings) => Set(settings),
         Remove(name) => Remove(name),
+        SetIf { settings, version } => SetIf(proto::SetSourceIf { settings, version }),
+        RemoveIf { name, version } => RemoveIf(proto::RemoveSourceIf { name, version }),
         Request { name, request } => Request(proto::RequestSync { name, request }),
         Record { name, is_file, run } => Record(proto::RecordSourceRun { name, is_file, run }),
     }

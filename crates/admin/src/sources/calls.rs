@@ -10,13 +10,13 @@ use quorid_api::{
         UpdateSourceRequest,
     },
 };
-use quorid_directory::{SourceRun, SourceStep};
+use quorid_directory::{Revision, SourceRun, SourceStep};
 use quorid_service::{AtRevision, SsoUpdateError};
 
 use crate::{
     Error, ErrorKind,
     call::{Call, CallResult},
-    patch,
+    convert, patch,
     status::CallError,
 };
 
@@ -97,7 +97,7 @@ impl Call<'_> {
             create: true,
             ..SetSourceRequest::default()
         };
-        call.store_source(source, options).await
+        call.store_source(source, options, None).await
     }
 
     pub(crate) async fn update_source(self, request: UpdateSourceRequest) -> CallResult<Source> {
@@ -121,7 +121,8 @@ impl Call<'_> {
             skip_test: request.skip_test || keeps_ldap,
             ..SetSourceRequest::default()
         };
-        call.store_source(source, options).await
+        let expected_version = convert::expected_version(&request.etag)?;
+        call.store_source(source, options, expected_version).await
     }
 
     pub(crate) async fn delete_source(self, request: DeleteSourceRequest) -> CallResult<()> {
@@ -129,7 +130,10 @@ impl Call<'_> {
             return self.at_current_revision(());
         };
         self.source(&request.name).await?;
-        let removed = call.remove_source_named(&request.name).await?;
+        let expected_version = convert::expected_version(&request.etag)?;
+        let removed = call
+            .remove_source_at(&request.name, expected_version)
+            .await?;
         call.use_up_key().await;
         Ok(removed.map(drop))
     }
@@ -189,7 +193,12 @@ impl Call<'_> {
     }
 
     /// Stores a source. `options` has all fields but the settings.
-    async fn store_source(self, source: Source, options: SetSourceRequest) -> CallResult<Source> {
+    async fn store_source(
+        self,
+        mut source: Source,
+        options: SetSourceRequest,
+        expected_version: Option<Revision>,
+    ) -> CallResult<Source> {
         let mut settings = source.settings.clone().unwrap_or_default();
         settings.every_minutes = source.every.map_or(Some(0), whole_minutes).ok_or_else(|| {
             CallError::invalid_setting("every", "the interval must be a whole number of minutes")
@@ -202,9 +211,10 @@ impl Call<'_> {
             settings: Some(settings),
             ..options
         };
-        let all = self.set_source(request).await?;
+        let all = Box::pin(self.save_source_at(request, expected_version)).await?;
         self.use_up_key().await;
         if self.caller.dry_run {
+            source.etag.clear();
             return self.at_current_revision(source);
         }
         select(all, name_of(&source))

@@ -26,8 +26,12 @@ impl Call<'_> {
     pub async fn sources(self) -> Result<AtRevision<SourceList>, ServiceError> {
         let sources = self.service.sources().current(self.caller).await?;
         let is_read_only = self.service.permissions().is_read_only(self.caller).await?;
+        let has_versions = self.service.sources().has_versions()?;
         let to_message = |source: SyncSource| {
             let mut message = self.source_message(source);
+            if !has_versions {
+                message.etag.clear();
+            }
             if is_read_only {
                 hide_fingerprint(&mut message.bind_password_fingerprint);
             }
@@ -42,6 +46,15 @@ impl Call<'_> {
     /// Validates and stores the settings of a source. This server first tests an LDAP source,
     /// unless `request.skip_test` is set. With `request.test_only`, nothing is stored.
     pub async fn save_source(self, request: SetSourceRequest) -> SourceListResult {
+        self.save_source_at(request, None).await
+    }
+
+    /// Like [`save_source`](Self::save_source), but only if the source has this version.
+    pub(super) async fn save_source_at(
+        self,
+        request: SetSourceRequest,
+        expected_version: Option<Revision>,
+    ) -> SourceListResult {
         let requested = request.settings.clone().unwrap_or_default();
         let (name, stored) = self.find_source(&requested.name).await?;
         // The rules decide this again. Failing now saves the test.
@@ -84,6 +97,8 @@ impl Call<'_> {
             };
             let step = if request.create {
                 SourceStep::Create(settings)
+            } else if let Some(version) = expected_version {
+                SourceStep::SetIf { settings, version }
             } else {
                 SourceStep::Set(settings)
             };
@@ -101,10 +116,24 @@ impl Call<'_> {
 
     /// Removes a source. A missing one is not an error, so that the call can be retried.
     pub async fn remove_source_named(self, name: &str) -> SourceListResult {
+        self.remove_source_at(name, None).await
+    }
+
+    /// Like [`remove_source_named`](Self::remove_source_named), but only if the source has this
+    /// version.
+    pub(super) async fn remove_source_at(
+        self,
+        name: &str,
+        expected_version: Option<Revision>,
+    ) -> SourceListResult {
         let (name, _) = self.find_source(name).await?;
+        let step = match expected_version {
+            Some(version) => SourceStep::RemoveIf { name, version },
+            None => SourceStep::Remove(name),
+        };
         self.service
             .sources()
-            .change(self.caller, SourceStep::Remove(name), self.last_command())
+            .change(self.caller, step, self.last_command())
             .await?;
         Ok(self.sources().await?)
     }
@@ -211,6 +240,7 @@ impl Call<'_> {
         let secret = ldap.and_then(|ldap| self.service.sso().site_secret(&ldap.secret));
         let minutes = source.settings.every_minutes;
         proto::Source {
+            etag: source.version().etag(),
             every: (minutes != 0).then_some(prost_types::Duration {
                 seconds: i64::from(minutes) * 60,
                 nanos: 0,

@@ -104,6 +104,7 @@ pub(crate) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
             }
         }
         Rejection::SourceExists { .. } => info(AlreadyExists, Reason::SourceExists),
+        Rejection::SourceChanged { .. } => info(Aborted, Reason::EtagMismatch),
         Rejection::NotReserved { name } => {
             info(FailedPrecondition, Reason::NotReserved).with("login_name", name)
         }

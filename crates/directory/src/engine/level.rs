@@ -186,7 +186,9 @@ impl Operation {
                 .is_some_and(|grant| grant.indexes_session),
             Self::RevokeTokens { tokens } => matches!(tokens, TokenSelector::LoginsOfAccount(_)),
             Self::Source(step) => {
-                matches!(**step, crate::SourceStep::Create(_)) || step.ignores_attributes()
+                matches!(**step, crate::SourceStep::Create(_))
+                    || step.expected_version().is_some()
+                    || step.ignores_attributes()
             }
             Self::IssueAdminToken(_) | Self::RecordRequest(_) => true,
             Self::AddTimedMembers(timed) => timed.expires.is_some(),

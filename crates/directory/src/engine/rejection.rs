@@ -115,6 +115,12 @@ pub enum Rejection {
         /// Name of the source.
         name: String,
     },
+    /// A source has been changed or removed since the client read it.
+    #[error("the source `{name}` has changed since it was read; read it again before you retry")]
+    SourceChanged {
+        /// Name of the source.
+        name: String,
+    },
     /// The requested id belongs to an object of another kind, for example to a group instead of an
     /// account.
     #[error("{id} is the ID of {}, but the request requires the ID of {}", indefinite(*actual), indefinite(*expected))]
@@ -445,6 +451,7 @@ impl Rejection {
             }
             Self::VersionMismatch { .. }
             | Self::DestinationChanged { .. }
+            | Self::SourceChanged { .. }
             | Self::ChangedSince { .. } => RejectionClass::Conflict,
             Self::MembersNotSettled { .. } | Self::StagingFailed { .. } => RejectionClass::Busy,
             Self::AttributeExists { .. }
@@ -492,6 +499,7 @@ impl Rejection {
             | Self::Delegation(_)
             | Self::NotReserved { .. }
             | Self::SourceExists { .. }
+            | Self::SourceChanged { .. }
             | Self::DestinationChanged { .. }
             | Self::WrongKind { .. }
             | Self::GroupCycle { .. }

@@ -84,6 +84,39 @@ fn a_creation_never_replaces_a_source() {
 }
 
 #[test]
+fn a_conditional_step_needs_the_version_of_the_settings() {
+    let mut site = Site::new();
+    site.operate(add_source());
+    let name = "ad".to_owned();
+    let version = stored(&site, "ad").expect("stored").version();
+    let settings = SourceSettings {
+        is_paused: true,
+        ..settings()
+    };
+    let pause = step(SourceStep::SetIf { settings, version });
+    let remove = |version| {
+        step(SourceStep::RemoveIf {
+            name: "ad".to_owned(),
+            version,
+        })
+    };
+    let changed = Err(Rejection::SourceChanged { name });
+    assert_eq!(pause.required_level(), Some(FeatureLevel::SAFE_DEFAULTS));
+
+    // Neither a sync nor the same settings make a new version.
+    site.operate(record("ad", false, SourceRun::default()));
+    site.operate(add_source());
+    site.operate(pause.clone());
+
+    assert_eq!(site.run_as(admin(), pause.clone()), changed);
+    assert_eq!(site.run_as(admin(), remove(version)), changed);
+    let current = stored(&site, "ad").expect("it stays").version();
+    site.operate(remove(current));
+    assert_eq!(site.run_as(admin(), pause), changed);
+    assert_eq!(stored(&site, "ad"), None);
+}
+
+#[test]
 fn only_admins_change_sources_and_link_users() {
     let mut site = Site::new();
     for operation in [

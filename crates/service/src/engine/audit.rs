@@ -576,8 +576,10 @@ fn operation_line(operation: &Operation, now: Time, schema: &Schema) -> AuditLin
         Operation::ConfigureSso(sso) => ("configure_sso", named(&sso.issuer)),
         Operation::Source(step) => {
             let action = match **step {
-                SourceStep::Create(_) | SourceStep::Set(_) => "set_source",
-                SourceStep::Remove(_) => "remove_source",
+                SourceStep::Create(_) | SourceStep::Set(_) | SourceStep::SetIf { .. } => {
+                    "set_source"
+                }
+                SourceStep::Remove(_) | SourceStep::RemoveIf { .. } => "remove_source",
                 SourceStep::Request { .. } => "request_sync",
                 SourceStep::Record { .. } => "record_sync",
             };

@@ -37,6 +37,7 @@ stored_oneof! {
         NotDeleted { object } => NotDeleted(object),
         NotReserved { name } => NotReserved(name),
         SourceExists { name } => SourceExists(name),
+        SourceChanged { name } => SourceChanged(name),
         DestinationChanged { account } => DestinationChanged(account),
         LimitExceeded { limit } => LimitExceeded(limit),
         PasswordNeeded { account } => PasswordNeeded(account),

@@ -39,9 +39,9 @@ pub(super) fn reason(rejection: &Rejection) -> Reason {
         Rejection::LimitExceeded { .. } => Reason::LimitExceeded,
         Rejection::FeatureLevel { .. } => Reason::FeatureLevel,
         Rejection::LevelTooLow { .. } => Reason::LevelTooLow,
-        Rejection::VersionMismatch { .. } | Rejection::DestinationChanged { .. } => {
-            Reason::EtagMismatch
-        }
+        Rejection::VersionMismatch { .. }
+        | Rejection::DestinationChanged { .. }
+        | Rejection::SourceChanged { .. } => Reason::EtagMismatch,
         Rejection::PasswordNeeded { .. } => Reason::PasswordNeeded,
         Rejection::PasswordChanged { .. } => Reason::WrongPassword,
         Rejection::TokenNotFound { .. } => Reason::TokenNotFound,
