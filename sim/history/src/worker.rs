@@ -22,7 +22,9 @@ use crate::{
 };
 
 /// Usernames that all test clients use. There are few, so that requests conflict.
-const NAMES: [&str; 6] = ["ana", "bruno", "clara", "dino", "ema", "filip"];
+const NAMES: [&str; 10] = [
+    "ana", "bruno", "clara", "dino", "ema", "filip", "gina", "hugo", "ines", "jonas",
+];
 
 /// Group names that all test clients use. There are few, so that requests conflict.
 const GROUPS: [&str; 2] = ["staff", "guests"];
@@ -35,6 +37,11 @@ const PASSWORD: &str = PASSWORDS[0];
 /// Deadlines for a request of a test client in ms, chosen at random. With the short ones, a client
 /// often gives up without knowing the outcome.
 const PATIENCE_MS: &[u64] = &[120, 400, 1500, 4000];
+
+/// Share of an admin's random requests that edit the account it received last, in percent. That
+/// account usually still exists, so these edits keep the share of successful changes well above the
+/// minimum that a sweep requires.
+const FOLLOW_UP_PERCENT: u64 = 25;
 
 /// Environment of a test client: clocks, and the record of its operations. The simulation and the
 /// fault tests of real servers implement it.
@@ -205,6 +212,17 @@ impl<W: TestClientEnvironment> TestClient<W> {
             self.ids.clear();
         }
         let request = self.request_id();
+        if self.habits.as_admin
+            && let Some(id) = self.ids.last()
+            && self.chance.percent(FOLLOW_UP_PERCENT)
+        {
+            return TestClientRequest::Edit {
+                request,
+                account: TestRequestAccountSelector::Id(id.clone()),
+                attribute: "title",
+                value: Some(format!("Title {}", self.chance.in_range(0..=999))),
+            };
+        }
         if self.habits.as_admin && self.chance.percent(40) {
             return self.choose_admin_request(request);
         }
@@ -303,9 +321,10 @@ impl<W: TestClientEnvironment> TestClient<W> {
     }
 
     /// Chooses for how long deleted objects are kept and released usernames stay reserved. The
-    /// times are so short that both end within a test run.
+    /// times are mostly short, because no other account can take a username meanwhile. The longest
+    /// one outlasts a failover.
     fn keep(&mut self, request: RequestId) -> TestClientRequest {
-        let times_ms = [0, 200, 1000, 4000];
+        let times_ms = [0, 50, 50, 200, 200, 2000];
         TestClientRequest::ChangeRetention {
             request,
             tombstones_ms: *self.chance.choose(&times_ms),
