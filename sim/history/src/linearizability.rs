@@ -209,7 +209,12 @@ fn step(
     // them here.
     let is_erased = operation.request.request().is_some()
         && matches!(&operation.answer, TestClientResponse::Account { account, .. } if *account == account.erased());
-    let answer = if is_erased {
+    // The rejection of a request with an idempotency key is not stored. So an earlier attempt that
+    // was delayed in the network can still take effect after it.
+    let key = operation.request.request().filter(RequestId::is_key);
+    let is_applied_late = matches!(operation.answer, TestClientResponse::Rejected { .. })
+        && key.and_then(effect).is_some();
+    let answer = if is_erased || is_applied_late {
         &TestClientResponse::Unavailable { unknown: true }
     } else {
         &operation.answer
@@ -608,6 +613,27 @@ mod tests {
         let made = |_| Some(UnacknowledgedChangeEffect::Account(ana.clone()));
         assert_eq!(check(&history.0, made, None), Vec::<String>::new());
         assert_eq!(history.wrong().len(), 1, "no log entry created the account");
+    }
+
+    #[test]
+    fn only_a_request_with_a_key_may_take_effect_after_its_rejection() {
+        let ana = account("1", "ana", "a");
+        let key = RequestId::from_key("create ana").unwrap();
+        for (request, violations) in [(key, 0), (request(1), 1)] {
+            let create = TestClientRequest::Create {
+                request,
+                login_name: name("ana"),
+                real_name: "Somebody".to_owned(),
+                numbered: false,
+            };
+            let lookup = look("ana", TestClientReadConsistency::Linearizable);
+            let mut history = ScriptedTestHistory::default();
+            history
+                .add(create, rejected(Reason::LoginNameTaken), 1, 2)
+                .add(lookup, told(&ana), 3, 4);
+            let effect = |_| Some(UnacknowledgedChangeEffect::Account(ana.clone()));
+            assert_eq!(check(&history.0, effect, None).len(), violations);
+        }
     }
 
     #[test]

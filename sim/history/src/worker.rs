@@ -43,6 +43,9 @@ const PATIENCE_MS: &[u64] = &[120, 400, 1500, 4000];
 /// minimum that a sweep requires.
 const FOLLOW_UP_PERCENT: u64 = 25;
 
+/// Share of an admin's changes that have an idempotency key instead of a UUID, in percent.
+const KEY_PERCENT: u64 = 25;
+
 /// Environment of a test client: clocks, and the record of its operations. The simulation and the
 /// fault tests of real servers implement it.
 pub trait TestClientEnvironment {
@@ -211,7 +214,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
             self.cell = cell;
             self.ids.clear();
         }
-        let request = self.request_id();
+        let request = self.request_id_or_key();
         if self.habits.as_admin
             && let Some(id) = self.ids.last()
             && self.chance.percent(FOLLOW_UP_PERCENT)
@@ -450,6 +453,16 @@ impl<W: TestClientEnvironment> TestClient<W> {
     /// Creates a request id in the format of the client library, but from the seed.
     fn request_id(&mut self) -> RequestId {
         RequestId::new(Revision(self.revision), self.chance.next())
+    }
+
+    /// Like [`request_id`](Self::request_id), but sometimes the id of an idempotency key. It must
+    /// not be used to change a password: the retry is rejected if the password has changed again.
+    fn request_id_or_key(&mut self) -> RequestId {
+        let id = self.request_id();
+        if self.habits.as_admin && self.chance.percent(KEY_PERCENT) {
+            return RequestId::from_key(&id.to_string()).expect("a UUID is short enough for a key");
+        }
+        id
     }
 
     /// Returns the request for a retry. It equals the first request, unless a planted bug changes
