@@ -6,10 +6,8 @@ use std::{
 };
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{
-    Account, Attribute, Client, Read,
-    proto::{ReferencedAccount, deleted_object::Object},
-};
+use prost::Message as _;
+use quorid_api::{Account, Client, Read, proto::deleted_object::Object};
 use quorid_directory::{
     AttributeNumber, DISABLED, FORMER_SUBJECT, HOLDS, MAIL, MANAGED_BY, MIGRATED_STATE,
 };
@@ -46,8 +44,8 @@ pub(super) struct Snapshot {
 }
 
 pub(super) struct Entry {
-    /// A [`Packed`] as JSON, which takes a fifth of the memory of an [`Account`].
-    packed: Box<str>,
+    /// The encoded [`Account`], which takes about a fifth of the memory of a decoded one.
+    packed: Box<[u8]>,
     pub(super) id: Uuid,
     /// Whether the source has claimed this user, which means that an earlier run has created or
     /// adopted the account.
@@ -57,20 +55,6 @@ pub(super) struct Entry {
     /// The hashes of its unique values, so that conflicts are found without unpacking each account.
     pub(super) claim_keys: Box<[u64]>,
 }
-
-/// The fields of an account that a plan compares. It is a tuple, so that its JSON has no field
-/// names.
-type Packed = (
-    // Username, full name, kind and creator.
-    [String; 4],
-    // Whether the account has a password.
-    bool,
-    // The name and the values of each attribute.
-    Vec<(String, Vec<String>)>,
-    // For each reference to another account: the attribute, and the id and username of that
-    // account.
-    Vec<[String; 3]>,
-);
 
 impl Snapshot {
     pub(super) async fn read(client: &Client, writer: &Writer) -> Result<Self> {
@@ -148,50 +132,23 @@ impl Snapshot {
     /// An account with the fields that a plan compares.
     pub(super) fn account(&self, index: usize) -> Account {
         let entry = &self.entries[index];
-        let ([username, full_name, kind, create_actor], has_password, attributes, referenced): Packed =
-            serde_json::from_str(&entry.packed).expect("`pack` wrote this JSON");
-        let attributes = attributes.into_iter();
-        let referenced = referenced.into_iter();
-        Account {
-            id: entry.id.to_string(),
-            login_name: username,
-            real_name: full_name,
-            kind,
-            create_actor,
-            has_password,
-            attributes: attributes
-                .map(|(name, values)| Attribute { name, values })
-                .collect(),
-            referenced: referenced
-                .map(|[attribute, id, username]| ReferencedAccount {
-                    attribute,
-                    id,
-                    login_name: username,
-                })
-                .collect(),
-            ..Account::default()
-        }
+        let mut account = Account::decode(&*entry.packed).expect("`pack` encoded an account");
+        account.id = entry.id.to_string();
+        account
     }
 }
 
-fn pack(account: Account) -> Box<str> {
-    let attributes = account.attributes.into_iter();
-    let referenced = account.referenced.into_iter();
-    let packed: Packed = (
-        [
-            account.login_name,
-            account.real_name,
-            account.kind,
-            account.create_actor,
-        ],
-        account.has_password,
-        attributes
-            .map(|attribute| (attribute.name, attribute.values))
-            .collect(),
-        referenced
-            .map(|target| [target.attribute, target.id, target.login_name])
-            .collect(),
-    );
-    let json = serde_json::to_string(&packed).expect("strings and lists are valid JSON");
-    json.as_str().into()
+/// Encodes the fields of an account that a plan compares.
+fn pack(account: Account) -> Box<[u8]> {
+    let compared = Account {
+        login_name: account.login_name,
+        real_name: account.real_name,
+        kind: account.kind,
+        create_actor: account.create_actor,
+        has_password: account.has_password,
+        attributes: account.attributes,
+        referenced: account.referenced,
+        ..Account::default()
+    };
+    compared.encode_to_vec().into()
 }
