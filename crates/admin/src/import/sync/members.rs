@@ -12,6 +12,7 @@ mod send;
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
+    mem::take,
     pin::pin,
 };
 
@@ -121,16 +122,17 @@ pub(super) struct Leaver {
 
 /// The members that the source lists for one group and that have not been found in it yet.
 #[derive(Default)]
-struct MissingMembers {
-    rows: BTreeSet<usize>,
+struct MissingMembers<'a> {
+    /// A flag for each row. All groups share the slice, because a set for each is much slower.
+    rows: &'a mut [bool],
     accounts: BTreeSet<usize>,
     groups: BTreeSet<usize>,
 }
 
-impl MissingMembers {
+impl MissingMembers<'_> {
     /// Removes a current member, who need not be added. Returns whether the source lists them.
     fn mark_found(&mut self, account: usize, row: Option<usize>) -> bool {
-        row.is_some_and(|row| self.rows.remove(&row)) || self.accounts.remove(&account)
+        row.is_some_and(|row| take(&mut self.rows[row])) || self.accounts.remove(&account)
     }
 }
 
@@ -166,7 +168,7 @@ impl Members {
             return Ok(members);
         }
         let groups = &planner.groups.list;
-        let mut missing: Vec<_> = groups.iter().map(|_| MissingMembers::default()).collect();
+        let mut listed_rows = vec![Vec::new(); groups.len()];
         let rows = planner.rows.iter().enumerate();
         for (row_index, row) in rows.filter(|(_, row)| row.is_accepted()) {
             if let Some(index) = row.account
@@ -176,7 +178,7 @@ impl Members {
                 members.movers.insert(row_index);
             }
             for &group in &row.groups {
-                missing[group].rows.insert(row_index);
+                listed_rows[group].push(row_index);
             }
         }
         let ids = groups.iter().enumerate();
@@ -198,8 +200,19 @@ impl Members {
             compared.filter_map(|(group, _)| group.id.as_deref().map(GroupName::meant_by));
         let mut current_members = pin!(client.memberships(compared.collect(), Read::Linearizable));
         let mut nestings = Vec::new();
-        for (index, mut missing) in missing.into_iter().enumerate() {
+        let mut row_flags = vec![false; planner.rows.len()];
+        for (index, mut rows) in listed_rows.into_iter().enumerate() {
             let group = &groups[index];
+            if authorities[index].is_none() && group.entry.is_none() {
+                continue;
+            }
+            let mut missing = MissingMembers {
+                rows: &mut row_flags,
+                ..MissingMembers::default()
+            };
+            for &row in &rows {
+                missing.rows[row] = true;
+            }
             if let Some(entry) = &group.entry {
                 missing.accounts.clone_from(&entry.accounts);
                 missing.groups.clone_from(&entry.groups);
@@ -211,12 +224,11 @@ impl Members {
                     comparison.compare_group(index, authority, &runs, &mut missing)
                 }
                 // The group does not exist yet.
-                None if group.entry.is_some() => GroupChange::new(index),
-                None => continue,
+                None => GroupChange::new(index),
             };
-            for row in missing.rows {
-                change.joiners.push(Joiner::Row(row));
-            }
+            // Taking the flags clears them for the next group, and drops duplicate rows.
+            rows.retain(|row| take(&mut missing.rows[*row]));
+            change.joiners.extend(rows.into_iter().map(Joiner::Row));
             for account in missing.accounts {
                 let id = planner.snapshot.entries[account].id;
                 change.joiners.push(Joiner::Account(id));
@@ -259,7 +271,7 @@ impl Comparison<'_> {
         index: usize,
         authority: Authority,
         current_members: &[MemberRun],
-        missing: &mut MissingMembers,
+        missing: &mut MissingMembers<'_>,
     ) -> GroupChange {
         let planner = self.planner;
         let Authority {
@@ -326,7 +338,7 @@ impl Comparison<'_> {
         &mut self,
         outer: usize,
         id: Uuid,
-        missing: &mut MissingMembers,
+        missing: &mut MissingMembers<'_>,
         may_remove: bool,
     ) -> Option<Leaver> {
         let inner = *self.groups_by_id.get(&id)?;
