@@ -355,7 +355,8 @@ impl Planner {
     ) -> (Account, Vec<Attribute>) {
         let account = self.snapshot.account(index);
         let edits = self.writer.diff(&account, record).edits;
-        let mut after = status::predict(&self.writer.schema, &account.attributes, &edits);
+        let mut after =
+            status::predict(&self.writer.schema, &account.attributes, &edits).into_owned();
         self.resolve_references(&mut after);
         (account, after)
     }

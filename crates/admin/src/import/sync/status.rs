@@ -9,7 +9,7 @@
 //!
 //! A *record* is a user as the source has it, and `account` is the attributes of an account.
 
-use std::fmt;
+use std::{borrow::Cow, fmt};
 
 use quorid_api::{Attribute, AttributeEdit};
 use quorid_directory::{
@@ -378,18 +378,21 @@ pub(super) fn login_block(schema: &Schema, account: &[Attribute]) -> Option<Logi
 }
 
 /// Predicts the attributes of an account after edits, with `disabled` following the holds.
-pub(super) fn predict(
+pub(super) fn predict<'a>(
     schema: &Schema,
-    account: &[Attribute],
+    account: &'a [Attribute],
     edits: &[AttributeEdit],
-) -> Vec<Attribute> {
+) -> Cow<'a, [Attribute]> {
+    if edits.is_empty() {
+        return Cow::Borrowed(account);
+    }
     let mut attributes = apply_edits(account, edits);
     let holds = schema.name(HOLDS).name;
     if edits.iter().any(|edit| edit.attribute == holds) {
         let is_held = !values(&attributes, &holds).is_empty();
         attributes = apply_edits(&attributes, &[set(schema, DISABLED, &is_held.to_string())]);
     }
-    attributes
+    Cow::Owned(attributes)
 }
 
 /// Applies edits to the attributes of an account. Unlike [`predict`], it derives nothing.

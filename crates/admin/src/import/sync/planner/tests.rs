@@ -228,7 +228,8 @@ fn sync(writer: &Writer, account: &mut Account, text: &str) {
         "missing" => writer.status_edits(account, &Status::missing()),
         _ => writer.diff(account, &record).edits,
     };
-    account.attributes = status::predict(&writer.schema, &account.attributes, &edits(account));
+    account.attributes =
+        status::predict(&writer.schema, &account.attributes, &edits(account)).into_owned();
     assert_eq!(edits(account), [], "{text}");
     let memory = values(&account.attributes, "migrated_state");
     assert!(memory.concat().len() <= 64, "{memory:?}");
