@@ -139,6 +139,15 @@ class Browser:
                 self.activate(opener)
         return control
 
+    def field(self, label):
+        """Returns a form field, after it has opened the folded section that has it."""
+        field = self.page.get_by_label(label, exact=True)
+        field.first.wait_for(state="attached")
+        opener = self.page.locator(".fold:not([open])", has=field).locator("summary")
+        if opener.is_visible():
+            self.activate(opener)
+        return field
+
     def activate(self, target):
         target.click()
 
@@ -553,7 +562,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     cluster.run("group", "add", "writers", "ben")
     open_app(ben, app, "Hello ben")
     ana.open_tab("Options")
-    ana.page.get_by_label("Require consent").select_option("on")
+    ana.field("Require consent").select_option("on")
     ana.press("Save")
     ana.shows("Saved.")
     # Who has given access already is not asked again.
@@ -577,7 +586,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     ben.open()
     ben.shows("Log in")
     ana.open_tab("Options")
-    ana.page.get_by_label("Status").select_option("disabled: no logins and no tokens")
+    ana.field("Status").select_option("disabled: no logins and no tokens")
     ana.press("Save")
     open_app(ben, app, "no app has the client id")
     ana.follow("Delete")
@@ -611,7 +620,7 @@ def check_app_layout(chromium, cluster, issuer, pictures):
             check(ana, "app-settings")
             ana.page.goto(issuer + path)
             ana.open_tab("Options")
-            ana.page.get_by_label("Require consent").select_option("on")
+            ana.field("Require consent").select_option("on")
             ana.press("Save")
         open_app(ana, app, "Allow Gitea?", prompt="consent")
         check(ana, "consent")

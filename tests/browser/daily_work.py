@@ -132,9 +132,6 @@ class ModeBrowser(console.Browser):
     def as_person(self, name):
         return console.Browser(self.chromium, self.server, java_script_enabled=self.has_scripts).log_in(name)
 
-    def field(self, label):
-        return self.page.get_by_label(label, exact=True)
-
     def activate(self, target, key="Enter"):
         if self.mode.by_keyboard:
             self.tab_to(target)
@@ -397,8 +394,8 @@ def check_account_form(browser, directory, team):
     browser.open_object("accounts", name)
     browser.check_page("account")
     browser.follow("Edit")
-    sections = browser.page.locator("legend").all_text_contents()
-    same(sections, ["Name", "Contact", "Organization", "Access", "Unix", "Other"], "the sections")
+    sections = browser.page.locator(".fold:not([open]) > summary > :first-child").all_text_contents()
+    same(sections, ["Contact", "Organization", "Access", "Unix", "Other"], "the folded sections")
     browser.enter("Time zone", "Europe/Lisbon")
     browser.suggests("Time zone", "Europe/Lisbon")
     browser.enter("Manager", "onerror")
@@ -567,6 +564,8 @@ def check_roles(browser, directory, team):
     browser.check_page("group-form")
     browser.press("Save")
     same(directory.read("group", "show", group)[0]["attributes"]["role"], ["reader"], "the roles")
+    browser.follow("Edit")
+    browser.shows("Role: Reader")
     browser.open("/changes")
     browser.enter("User or group", group)
     browser.choose("Change", "details")

@@ -144,25 +144,27 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (TargetSpec, Page) {
         .require();
     if protocol == Protocol::Scim {
         form.add(token_field());
-        bind_options(&mut form, &mut spec.scim);
+        bind_preset(&mut form, &mut spec.scim);
     } else {
         form.add(header_field());
     }
     form.flag("paused", "Start paused", &mut spec.paused)
         .help("Lets you review a dry run before anything is sent.");
     if protocol == Protocol::Scim {
+        bind_options(&mut form, &mut spec.scim);
         bind_oauth(&mut form, &mut spec.scim);
     }
-    let mut fields = form.fields;
-    fields.extend(confirmation::field(visit));
+    if let Some(field) = confirmation::field(visit) {
+        form.add(field).legend("Confirmation");
+    }
     let form = PageForm::new(Url::NewTarget, "Add")
         .hidden("protocol", protocol)
-        .fields(fields);
+        .fields(form.fields);
     let page = Page::new(title).section(PageSection::default().lead(lead).form(form));
     (spec, page)
 }
 
-fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
+fn bind_preset(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
     let presets = SCIM_PRESETS
         .iter()
         .map(|preset| (preset.name, preset.title));
@@ -170,7 +172,11 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         .input(FormInputType::choice(
             [("", "another app")].into_iter().chain(presets),
         ));
+}
+
+fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
     form.optional("user_name", "Username in the app", &mut options.user_name)
+        .fold("Users and groups")
         .input(FormInputType::choice(USER_NAMES));
     form.flag("no_groups", "Send users only", &mut options.no_groups);
     form.flag("adopt", "Adopt existing users", &mut options.adopt)
@@ -195,7 +201,7 @@ fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         &mut options.token_address,
     )
     .help("Needed only if the app gives you a client ID and a client secret instead of a token.")
-    .legend("OAuth");
+    .fold("OAuth");
     form.optional("client_id", "Client ID", &mut options.client_id);
     form.words("scope", "Scopes", &mut options.scope);
 }

@@ -4,6 +4,7 @@
 mod access_map;
 mod binding;
 mod branding;
+mod field_group;
 mod form;
 mod frame;
 mod table;

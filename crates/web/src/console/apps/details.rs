@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    AttributeNumber, DirectoryObject, REDIRECT_URI,
+    API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeNumber, CALLS_API, CLIENT_ALIAS,
+    DirectoryObject, LOGIN_NAME, REDIRECT_URI, SAML_ENTITY, Section,
     app::{App, Kind},
-    app_options::OPTIONS,
+    app_options::{AppOption, OPTIONS},
 };
 use quorid_service::{Reader, ServiceError};
 
@@ -17,6 +18,17 @@ use crate::{
     },
     html::page::{PageForm, PageSection},
 };
+
+/// The options that are never folded.
+const COMMON: [AttributeNumber; 7] = [
+    APP_NAME,
+    LOGIN_NAME,
+    APP_ADDRESS,
+    REDIRECT_URI,
+    SAML_ENTITY,
+    API_ADDRESS,
+    API_SCOPE,
+];
 
 /// Creates the form with the options that apply to the app's protocol and kinds. Other attributes
 /// are on the page of the service account.
@@ -36,10 +48,8 @@ pub(super) fn section(
                 .any(|kind| option.kinds.contains(kind))
     });
     // Create inputs for all attributes, then pick those of the options, in the order of `OPTIONS`.
-    // The first input of each group of options gets the heading of that group.
     let mut inputs = fields::fields(reader, &visit.zone, app, editable, submitted)?;
     let mut ordered = Vec::new();
-    let mut current_group = None;
     for option in options {
         let Some(row) = reader.schema().by_number(option.attribute) else {
             continue;
@@ -50,16 +60,25 @@ pub(super) fn section(
         };
         let mut input = fields::as_app_option(row, inputs.swap_remove(position));
         input.is_required |= option.attribute == REDIRECT_URI && parsed.kind == Kind::App;
-        if current_group != Some(option.section) {
-            current_group = Some(option.section);
-            input.legend = Some(option.section.title());
-        }
-        ordered.push(input);
+        ordered.push((folded_section(option, parsed.kind), input));
     }
     Ok(PageSection::new("Details").form(PageForm {
         hidden: vec![("version", app.version.etag())],
-        fields: ordered,
+        fields: fields::fold_sections(ordered),
         dry_run: Some("Show changes"),
         ..PageForm::new(path(&app.id), "Save")
     }))
+}
+
+/// The section that an option is folded into. `None` for a common option.
+fn folded_section(option: &AppOption, kind: Kind) -> Option<Section> {
+    let attribute = option.attribute;
+    if COMMON.contains(&attribute) || (attribute == CALLS_API && kind == Kind::Machine) {
+        None
+    } else if attribute == CLIENT_ALIAS {
+        // It would be the only option in its section.
+        Some(Section::Credentials)
+    } else {
+        Some(option.section)
+    }
 }

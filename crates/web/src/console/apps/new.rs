@@ -47,6 +47,13 @@ const SOME_USERS: &str = "groups";
 const ALL_USERS: &str = "all";
 /// The field for the organisation's account at the service of a SAML preset.
 const TENANT: &str = "tenant";
+/// The fields that are folded, together with the flows.
+const FOLDED: [&str; 4] = [
+    "a-public_client",
+    "a-asks_consent",
+    "a-client_key",
+    "a-workload",
+];
 
 /// The parts of the form that differ between the three kinds.
 struct Form {
@@ -60,6 +67,8 @@ struct Form {
     groups: GroupsField,
     /// The flows that are selected at first.
     flows: &'static [Flow],
+    /// Title of the folded fields.
+    fold: &'static str,
 }
 
 /// The field that names groups: those with access to an app, those that grant the scopes of an API,
@@ -76,6 +85,7 @@ const APP: Form = Form {
     submit: "Create app",
     url: Url::NewApp,
     flows: &[Flow::AuthorizationCode, Flow::RefreshToken],
+    fold: "Client type, consent and flows",
     attributes: &[
         "app_name",
         "login_name",
@@ -108,6 +118,7 @@ const API: Form = Form {
     submit: "Create API",
     url: Url::NewApi,
     flows: &[Flow::TokenExchange],
+    fold: "Flows",
     attributes: &["app_name", "login_name", "api_address"],
     required: (API_ADDRESS, "Enter the URL of the API."),
     groups: GroupsField {
@@ -123,6 +134,7 @@ const MACHINE: Form = Form {
     submit: "Create app",
     url: Url::NewMachine,
     flows: &[Flow::ClientCredentials],
+    fold: "Credentials and flows",
     attributes: &[
         "app_name",
         "login_name",
@@ -205,7 +217,10 @@ async fn form_page(
         let help = format!("Enter {}.", preset.tenant);
         form_fields.push(tenant.with_help(help).required());
     }
-    form_fields.extend(attribute_fields(visit, &reader, kind, errors));
+    let (mut folded, common): (Vec<_>, Vec<_>) = attribute_fields(visit, &reader, kind, errors)
+        .into_iter()
+        .partition(|field| FOLDED.contains(&field.name.as_str()));
+    form_fields.extend(common);
     let takes_metadata = needs_metadata(visit, kind);
     form_fields.extend(takes_metadata.then(|| saml::metadata_field(visit)));
     let some_users = if kind == Kind::Api {
@@ -230,9 +245,17 @@ async fn form_page(
     // preset's form, which has no flow checkboxes.
     let has_flows = flows.is_some().then(|| (HAS_FLOWS, "true".to_owned()));
     if preset.is_none() {
-        form_fields.extend(flows);
+        folded.extend(flows);
     }
-    form_fields.extend(confirmation::field(visit));
+    let mut password = confirmation::field(visit);
+    if let Some(first) = folded.first_mut() {
+        first.fold(form.fold);
+        if let Some(password) = &mut password {
+            password.legend("Confirmation");
+        }
+    }
+    form_fields.extend(folded);
+    form_fields.extend(password);
     let chosen = preset_names(visit, kind);
     // A hidden field carries the choice from the catalog: a preset, or else the protocol SAML.
     let catalog_choice = match chosen {

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     AccountType, AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, CLIENT_FLOW,
-    DEPARTMENT, DirectoryObject, EditAction, LoginRequirement, OauthSyntax, ObjectId, ObjectKind,
-    ROLE, Role, Schema, SchemaAttribute, Section,
+    DEPARTMENT, DirectoryObject, EditAction, LoginRequirement, MAIL, OauthSyntax, ObjectId,
+    ObjectKind, ROLE, Role, Schema, SchemaAttribute, Section,
     access::{EVERYBODY, GROUPS},
     client::Flow,
     is_true,
@@ -197,12 +197,12 @@ pub(crate) fn in_sections(
     object: &DirectoryObject,
     fields: Vec<HtmlFormField>,
 ) -> Vec<HtmlFormField> {
-    let mut positioned = Vec::new();
+    let mut ranked = Vec::new();
     for mut field in fields {
         let Some(row) = row_of(schema, &field) else {
             continue;
         };
-        let Some(position @ (section, _)) = row.form_position() else {
+        let Some((section, rank)) = row.form_position() else {
             continue;
         };
         if object.values(row.number).is_empty() && !applies_to(object, row, section) {
@@ -220,18 +220,37 @@ pub(crate) fn in_sections(
             // This is what the browser sends if the box is selected, not the current value.
             "true".clone_into(&mut field.value);
         }
-        positioned.push((position, field));
+        let is_common = section == Section::Name || row.number == MAIL;
+        ranked.push((rank, (!is_common).then_some(section), field));
     }
-    positioned.sort_by_key(|(position, _)| *position);
-    // The first field of each section carries the section's title.
+    ranked.sort_by_key(|(rank, _, _)| *rank);
+    let fields = ranked
+        .into_iter()
+        .map(|(_, section, field)| (section, field));
+    fold_sections(fields.collect())
+}
+
+/// Puts the common fields first: the required ones, and those without a section. The others follow
+/// in folded sections.
+pub(crate) fn fold_sections(
+    mut fields: Vec<(Option<Section>, HtmlFormField)>,
+) -> Vec<HtmlFormField> {
+    for (section, field) in &mut fields {
+        if field.is_required {
+            *section = None;
+        }
+    }
+    fields.sort_by_key(|(section, _)| *section);
     let mut previous = None;
-    let with_legends = positioned.into_iter().map(|((section, _), mut field)| {
-        if previous.replace(section) != Some(section) {
-            field.legend = Some(section.title());
+    let folded = fields.into_iter().map(|(section, mut field)| {
+        if let Some(section) = section
+            && previous.replace(section) != Some(section)
+        {
+            field.fold(section.title());
         }
         field
     });
-    with_legends.collect()
+    folded.collect()
 }
 
 /// Whether the *Edit* form offers an attribute for which the object has no value.

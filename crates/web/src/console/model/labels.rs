@@ -56,8 +56,7 @@ const STAFF_LABELS: [(&str, &str); 4] = [
 ];
 
 /// Headings of the sections of a form, with their messages.
-const LEGENDS: [(&str, &str); 5] = [
-    ("Name", "desk-name"),
+const LEGENDS: [(&str, &str); 4] = [
     ("Contact", "desk-contact"),
     ("Organization", "desk-organisation"),
     ("Access", "desk-access"),

@@ -183,12 +183,12 @@ fn fields(
         input_error,
     );
     bound.lines("recipients", "Public keys", &mut backups.recipients)
-        .legend("Encryption")
+        .fold("Encryption")
         .help("Public age keys, one per line. Anyone with a matching private key can decrypt the backups. If empty, \
             the key from quorid init is used.");
     bound.flag("new-key", "Add a new key, and show it once", generate_key);
     bound.text("bucket", "URL", &mut backups.bucket)
-        .legend("S3 bucket")
+        .fold("S3 bucket")
         .help("Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid. Leave it empty for none.");
     bound.text("region", "Region (us-east-1 if empty)", &mut backups.region);
     bound.flag(

@@ -138,7 +138,7 @@ fn form_fields(
     );
     bound
         .text("token-address", "Token endpoint", &mut email.token_address)
-        .legend("Only for XOAUTH2");
+        .fold("OAuth (XOAUTH2)");
     bound.text("client-id", "Client ID", &mut email.client_id);
     bound.text("scope", "Scopes", &mut email.scope);
     if let Some(field) = confirmation::field(visit) {

@@ -105,4 +105,11 @@ impl HtmlFormField {
         self.legend = Some(legend);
         self
     }
+
+    /// Begins a folded group of fields with this one. The group ends before the next heading, and
+    /// is not folded if it has a required field.
+    pub(crate) fn fold(&mut self, title: &'static str) -> &mut Self {
+        self.begins_fold = true;
+        self.legend(title)
+    }
 }

@@ -3,6 +3,8 @@
 use quorid_service::PasskeyPrompt;
 use strum::IntoStaticStr;
 
+use super::field_group::FieldGroup;
+
 /// HTML form that consists only of a button.
 #[derive(Debug, Default)]
 pub(crate) struct ButtonForm {
@@ -114,6 +116,8 @@ pub(crate) struct HtmlFormField {
     /// Heading of the group of fields that begins with this one. `None` if the field continues a
     /// group.
     pub(crate) legend: Option<&'static str>,
+    /// Whether the group that begins with this field is folded.
+    pub(crate) begins_fold: bool,
     /// Values that the page's script suggests while the visitor types.
     pub(crate) suggestions: Option<SuggestionKind>,
 }
@@ -231,10 +235,16 @@ impl PageForm {
         self
     }
 
-    /// The fields in groups, each with its heading. The first group may have none.
-    pub(super) fn groups(&self) -> Vec<(Option<&'static str>, &[HtmlFormField])> {
-        let groups = self.fields.chunk_by(|_, next| next.legend.is_none());
-        groups.map(|fields| (fields[0].legend, fields)).collect()
+    pub(super) fn groups(&self) -> Vec<FieldGroup<'_>> {
+        FieldGroup::split(&self.fields)
+    }
+
+    pub(super) fn has_folds(&self) -> bool {
+        self.fields.iter().any(|field| field.begins_fold)
+    }
+
+    pub(super) fn has_error(&self) -> bool {
+        self.fields.iter().any(|field| field.error.is_some())
     }
 
     pub(super) fn has_file(&self) -> bool {

@@ -58,15 +58,15 @@ async fn answer(
     let mut skip_test = false;
     if let Some(ldap) = &mut settings.ldap {
         ldap_fields(&mut bound, ldap, has_secret);
-        bound
-            .flag("skip-test", "Save without testing", &mut skip_test)
-            .legend("Saving");
+        bound.flag("skip-test", "Save without testing", &mut skip_test);
         if visit.web.issuer().is_none() {
             let warning = "a bind password can be saved only after single sign-on is set up, on the Appearance page";
             page = page.with_warnings(&[warning.to_owned()]);
         }
     }
-    bound.fields.extend(confirmation::field(visit));
+    if let Some(field) = confirmation::field(visit) {
+        bound.add(field).legend("Confirmation");
+    }
     let page = page.form(PageForm {
         fields: bound.fields,
         dry_run: settings.ldap.is_some().then_some("Test connection"),
@@ -112,12 +112,19 @@ fn with_test_results(mut page: Page, results: Vec<String>) -> Page {
 fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_secret: bool) {
     bound
         .lines("urls", "Server URLs", &mut ldap.urls)
-        .legend("Connection")
         .require()
         .help("Replicas of one directory, one per line, such as ldaps://dc1.example.org. An ldap:// URL uses StartTLS.");
+    bound
+        .text("bind-dn", "Bind DN", &mut ldap.bind_dn)
+        .help("The service account that reads the directory. Leave it empty to read anonymously.");
+    bound.add(site::secret_field("Bind password", has_secret));
+    bound
+        .text("base", "Search base", &mut ldap.base)
+        .help("Leave it empty to use the base DN that the LDAP server reports.");
     let mut ca = ldap.ca.clone();
     bound
         .text("ca", "CA certificates", &mut ca)
+        .fold("TLS")
         .input(FormInputType::Lines)
         .help("In PEM format. Leave it empty to use the system CAs.");
     // Browsers change line endings, and a changed CA requires the bind password to be entered
@@ -127,17 +134,10 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
     }
     let label = "Use ldap:// without StartTLS (loopback addresses only)";
     bound.flag("without-tls", label, &mut ldap.without_tls);
-    bound
-        .text("bind-dn", "Bind DN", &mut ldap.bind_dn)
-        .help("The service account that reads the directory. Leave it empty to read anonymously.");
-    bound.add(site::secret_field("Bind password", has_secret));
-    bound
-        .text("base", "Search base", &mut ldap.base)
-        .legend("Users and groups")
-        .help("Leave it empty to use the base DN that the LDAP server reports.");
     let help = "An LDAP filter (RFC 4515). Leave it empty for the default.";
     bound
         .text("user-filter", "User filter", &mut ldap.user_filter)
+        .fold("Filters and attributes")
         .help(help);
     bound
         .text("group-filter", "Group filter", &mut ldap.group_filter)
@@ -150,6 +150,7 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
         .help("LDAP attributes that are not read, one per line.");
     bound
         .flag("store-passwords", "Store passwords at login", &mut ldap.store_passwords)
+        .fold("Advanced")
         .help("Stores a password hash, which is used only after the source is removed. You can then retire the \
             directory without resetting passwords.");
 }
