@@ -391,7 +391,9 @@ def check_new_account(browser, directory, team):
 def check_account_form(browser, directory, team):
     """an account's page has sections, suggestions, its groups, and a button that copies its id"""
     name = f"{team}.mia"
+    directory.run("modify", name, "--set", "migrated_state=end=none")
     browser.open_object("accounts", name)
+    same(browser.page.get_by_text("end=none").count(), 0, "the rows with the state of a sync")
     browser.check_page("account")
     browser.follow("Edit")
     sections = browser.page.locator(".fold:not([open]) > summary > :first-child").all_text_contents()

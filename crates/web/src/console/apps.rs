@@ -25,7 +25,7 @@ use quorid_directory::{
     ObjectSelector, Role, TokenPurpose,
     access::OpenTo,
     admin_api,
-    app::{App, Kind, Protocol, uses_saml},
+    app::{App, Kind, Protocol, is_behind_proxy, uses_saml},
     client::primary_id,
     is_api, is_app,
 };
@@ -75,6 +75,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         let assignees = assignees(&reader, &service).await?;
         let protocol = if uses_saml(&service) {
             "SAML"
+        } else if is_behind_proxy(&service) {
+            "Forward auth"
         } else {
             "OpenID Connect"
         };

@@ -163,9 +163,16 @@ async fn a_new_machine_gets_the_scopes_that_the_page_of_the_api_grants() {
     assert_eq!(token().await["scope"], "export");
 
     console.create("new", PORTAL).await;
+    let proxied = [
+        ("a-login_name", "proxied"),
+        ("access", "all"),
+        ("a-redirect_uri", "https://a.example.org/.quorid/callback"),
+    ];
+    console.post("/console/apps/new", &proxied).await;
     let expected = [
         "<i>Billing</i>|API|billing|everybody with a scope|active",
         "portal|OpenID Connect|portal|everybody|active",
+        "proxied|Forward auth|proxied|everybody|active",
         "reports|M2M app|reports|active",
     ];
     assert_rows(&console.get("/console/apps/all").await, &expected);

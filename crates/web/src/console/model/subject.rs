@@ -3,9 +3,9 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    DISABLED, DirectoryObject, GROUP_NAME, GroupName, HOLDS, Hold, LOGIN_NAME, ObjectId,
-    ObjectKind, ObjectSelector, PROVIDER_LINK, REAL_NAME, ROLE, Rejection, Role, SECOND_FACTORS,
-    Username,
+    DISABLED, DirectoryObject, GROUP_NAME, GroupName, HOLDS, Hold, LOGIN_NAME, MIGRATED_STATE,
+    MIGRATED_VALUES, ObjectId, ObjectKind, ObjectSelector, PROVIDER_LINK, REAL_NAME, ROLE,
+    Rejection, Role, SECOND_FACTORS, SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS, Username,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
@@ -160,6 +160,13 @@ pub(crate) fn facts(
         SECOND_FACTORS,
         PROVIDER_LINK,
     ];
+    // Only the next sync or migration has a use for these.
+    let sync_state = [
+        MIGRATED_STATE,
+        MIGRATED_VALUES,
+        SOURCE_ATTRIBUTES,
+        SOURCE_REVOCATIONS,
+    ];
     // A *hold* is one reason why a user is disabled, such as an admin's decision or inactivity.
     let holds = object.holds();
     if object.kind == ObjectKind::User && !holds.is_empty() && reader.shows(object, HOLDS) {
@@ -173,7 +180,8 @@ pub(crate) fn facts(
         } else {
             fields::readable_values(reader, &visit.zone, row, object)?
         };
-        if !value.is_empty() && !shown_elsewhere.contains(&row.number) {
+        let is_omitted = shown_elsewhere.contains(&row.number) || sync_state.contains(&row.number);
+        if !value.is_empty() && !is_omitted {
             section = section.fact(&labels::for_staff(language, row), value);
         }
     }
