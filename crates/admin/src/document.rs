@@ -22,6 +22,7 @@ pub mod migration;
 mod object;
 pub mod plan;
 mod providers;
+pub mod resource;
 mod secrets;
 mod site;
 mod targets;

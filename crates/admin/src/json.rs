@@ -11,11 +11,16 @@ pub mod shape;
 pub mod writer;
 
 use prost::{Message, Name};
-use prost_types::FieldMask;
+pub use prost_types::FieldMask;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
 use self::{reader::Reader, shape::Object};
+
+/// A message of the API.
+pub trait ApiMessage: Message + Name + Default + 'static {}
+
+impl<M: Message + Name + Default + 'static> ApiMessage for M {}
 
 /// Serializes a message as the JSON API does.
 #[derive(Debug)]
@@ -40,6 +45,25 @@ pub fn serialize<M: Message + Name + 'static, S: Serializer>(
 /// Returns a message as the JSON API would, so without the fields that only requests have.
 pub fn to_value<M: Message + Name + 'static>(message: &M) -> Value {
     serialize(message, serde_json::value::Serializer).expect("all keys are strings")
+}
+
+/// Returns the [writable](Object::writable) fields of a message.
+pub fn to_writable<M: ApiMessage>(message: &M) -> Value {
+    let encoded = message.encode_to_vec();
+    let object = Object::for_message::<M>().writable();
+    let message = writer::Message::decode(&encoded);
+    writer::write_object(&object, &message, serde_json::value::Serializer)
+        .expect("all keys are strings")
+}
+
+/// Returns the values of a field as trimmed texts. `null` and `false` have none.
+pub fn texts(json: &Value) -> Vec<String> {
+    match json {
+        Value::Null | Value::Bool(false) => Vec::new(),
+        Value::String(text) => vec![text.trim().to_owned()],
+        Value::Array(items) => items.iter().flat_map(texts).collect(),
+        Value::Bool(true) | Value::Number(_) | Value::Object(_) => vec![json.to_string()],
+    }
 }
 
 /// Reads a message as the body of a PATCH, and returns it with the fields that were given.

@@ -3,9 +3,13 @@
 mod calls;
 
 use quorid_api::{Client, Provider, ProviderSettings};
-use quorid_service::providers::{Preset, Settings};
+use quorid_directory::providers::Permission;
+use quorid_service::providers::{Preset, Settings, Status};
 
-use crate::{Error, ErrorKind, Result, status::CallError};
+use crate::{
+    Error, ErrorKind, Result,
+    status::{CallError, RequestError},
+};
 
 /// Reads the provider with this name, which must exist.
 pub async fn find(name: &str, client: &Client) -> Result<Provider> {
@@ -74,9 +78,43 @@ pub fn keep_other_claims(admits: &mut Vec<String>, stored: &[String]) {
     admits.extend(kept);
 }
 
-/// Converts the settings of a provider to their message.
-pub(crate) fn provider_settings(settings: Settings) -> ProviderSettings {
-    ProviderSettings {
+/// Reads the settings and the quirks of a provider.
+pub(crate) fn settings(provider: &Provider) -> Result<Settings, CallError> {
+    let given = provider.settings.clone().unwrap_or_default();
+    let preset = Preset::parse(&given.preset).or(given.preset.is_empty().then_some(Preset::Oidc));
+    let preset = preset.ok_or_else(|| {
+        let why = "`preset` must be google, entra, gitlab, github, adfs, okta, keycloak or oidc";
+        RequestError::Message(why.to_owned())
+    })?;
+    let mut quirks = Vec::new();
+    for quirk in &provider.quirks {
+        quirks.push(quirk.parse().map_err(|_| {
+            let why = format!("unknown quirk `{}`", quirk.escape_debug());
+            CallError::invalid_setting("quirks", why)
+        })?);
+    }
+    Ok(Settings {
+        name: given.name,
+        label: given.label,
+        preset,
+        issuer: given.issuer,
+        client_id: given.client_id,
+        scopes: given.scopes,
+        admits: given.admits,
+        creates: given.creates,
+        links_by: given.links_by,
+        trusted_amr: given.trusted_amr,
+        keys: given.keys,
+        quirks,
+    })
+}
+
+/// Replaces the settings and the quirks of a provider.
+#[must_use]
+pub fn with_settings(mut provider: Provider, settings: Settings) -> Provider {
+    let quirks = settings.quirks.iter();
+    provider.quirks = quirks.map(|quirk| quirk.as_str().to_owned()).collect();
+    provider.settings = Some(ProviderSettings {
         name: settings.name,
         label: settings.label,
         preset: settings.preset.as_str().to_owned(),
@@ -88,5 +126,25 @@ pub(crate) fn provider_settings(settings: Settings) -> ProviderSettings {
         links_by: settings.links_by,
         trusted_amr: settings.trusted_amr,
         keys: settings.keys,
-    }
+    });
+    provider
+}
+
+/// Converts a stored provider to its message.
+#[must_use]
+pub fn message(status: Status) -> Provider {
+    let provider = Provider {
+        allow_local_logins: status.permissions.contains(&Permission::LocalLogins),
+        allow_guests: status.permissions.contains(&Permission::Guests),
+        confirm_names: status.permissions.contains(&Permission::Names),
+        id: status.id.to_string(),
+        etag: status.version.etag(),
+        state: status.state.as_str().to_owned(),
+        explanation: status.state.explanation().to_owned(),
+        secret_fingerprint: status.secret_fingerprint,
+        redirect_uri: status.redirect_uri,
+        links: status.links as u64,
+        ..Provider::default()
+    };
+    with_settings(provider, status.settings)
 }

@@ -4,7 +4,10 @@
 use quorid_api::{Change, Client, Code, Error as ApiError, Read};
 use quorid_directory::ChangeMetadata;
 
-use super::difference::{Action, Difference};
+use super::{
+    difference::{Action, Difference},
+    providers,
+};
 use crate::Result;
 
 /// Number of changes that are read of each object.
@@ -60,7 +63,11 @@ fn may_cause(change: &Change, difference: &Difference) -> bool {
     }
     // If only one side has the object, no fields were compared, and any change counts.
     let fields = difference.fields();
-    difference.action != Action::Change || fields.iter().any(|field| touches(change, field))
+    let is_provider = difference.kind == "provider";
+    difference.action != Action::Change
+        || fields.iter().any(|field| {
+            touches(change, field) || (is_provider && touches(change, &providers::attribute(field)))
+        })
 }
 
 /// Whether a change concerns this source. The history does not say which of its settings changed.

@@ -4,17 +4,17 @@ use std::{collections::BTreeSet, mem::take};
 
 use quorid_api::{Attribute, Client, Read, Setting};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE,
-    SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
-    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, Schema, SiteText, is_true, providers::Permission,
-    provisioning::Protocol,
+    AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, ROLE, SCIM_ADOPTS,
+    SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS,
+    SCIM_USER_NAME, Schema, SiteText, is_true, provisioning::Protocol,
 };
 
 use super::{
     directory::{Directory, Kind, StoredObject, builtin_name, is_allowed_in_attributes_table},
-    file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
+    file::{Document, GroupEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
     members::{CurrentMembers, Expiries, permanent_members},
     providers::has_provider_key,
+    resource::Resource,
     secrets::Secrets,
 };
 use crate::{
@@ -84,10 +84,7 @@ pub async fn export(client: &Client) -> Result<String> {
     let providers = client.providers(None).await?;
     // Each object becomes one entry: a group, an identity provider, an app or a plain service.
     for ((kind, key), stored) in &directory.objects {
-        let provider = providers
-            .iter()
-            .find(|provider| provider.id == stored.id)
-            .and_then(|provider| provider.settings.clone());
+        let provider = providers.iter().find(|provider| provider.id == stored.id);
         let account = directory.service(&stored.id);
         if *kind == Kind::Group {
             // Users are listed only for privileged groups that have no membership rule.
@@ -100,8 +97,13 @@ pub async fn export(client: &Client) -> Result<String> {
             };
             let entry = group_entry(&directory, stored, &current, lists_users);
             document.group.push(entry.into());
-        } else if let Some(settings) = provider {
-            let entry = provider_entry(&directory, stored, settings.into());
+        } else if let Some(provider) = provider {
+            let entry = Resource {
+                name: stored.name.clone(),
+                message: provider.clone(),
+                attributes: attributes(&directory, stored, &has_provider_key),
+                ..Resource::default()
+            };
             document.provider.push(entry.into());
         } else if let Some((mut app, has_address)) =
             account.and_then(|account| apps.entry(account, &directory.services, &directory.names))
@@ -130,23 +132,6 @@ pub async fn export(client: &Client) -> Result<String> {
     let text =
         text.map_err(|why| Error::new(ErrorKind::Fault, format!("cannot write TOML: {why}")))?;
     Ok(format!("{HEADER}{text}"))
-}
-
-/// Completes the entry of an identity provider with what its service account stores.
-fn provider_entry(
-    directory: &Directory,
-    stored: &StoredObject,
-    settings: ProviderEntry,
-) -> ProviderEntry {
-    let flag = |attribute| directory.is_set(stored, attribute).then_some(true);
-    ProviderEntry {
-        allow_local_logins: flag(Permission::LocalLogins.attribute()),
-        allow_guests: flag(Permission::Guests.attribute()),
-        confirm_names: flag(Permission::Names.attribute()),
-        quirks: non_default(directory.values(stored, PROVIDER_QUIRK).to_vec()),
-        attributes: attributes(directory, stored, &has_provider_key),
-        ..settings
-    }
 }
 
 /// The entry of a group. Without `lists_users`, it leaves the group's users unchanged.

@@ -21,12 +21,13 @@ use std::{
     path::PathBuf,
 };
 
-use quorid_api::{Client, Password};
+use quorid_api::{Client, Password, Provider};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use toml::Spanned;
 
 pub use self::site::{BackupsEntry, MailEntry, SsoEntry};
+use super::resource::Resource;
 use crate::{
     Error, Result,
     apps::spec::AppSpec,
@@ -81,7 +82,7 @@ pub struct Document {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub service: Vec<Entry<ServiceEntry>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub provider: Vec<Entry<ProviderEntry>>,
+    pub provider: Vec<Entry<Resource<Provider>>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub app: Vec<Entry<AppSpec>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -133,56 +134,6 @@ pub struct ServiceEntry {
     /// Attributes, such as description.
     #[serde(default, skip_serializing_if = "Attributes::is_empty")]
     pub attributes: Attributes,
-}
-
-/// Another provider, with all its settings.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Provider"))]
-#[serde(deny_unknown_fields)]
-pub struct ProviderEntry {
-    pub name: String,
-    /// google, entra, adfs, okta, keycloak, gitlab, github or oidc. The default is that of a well-known issuer, or the one with the provider's name, or else oidc.
-    pub preset: Option<String>,
-    /// The address before /.well-known/openid-configuration. The default is that of the preset.
-    pub issuer: Option<String>,
-    /// Id of a tenant of Entra ID, instead of its issuer.
-    pub tenant: Option<String>,
-    /// Without one, only workloads use the provider.
-    pub client_id: Option<String>,
-    /// File with the client secret. Without one, the stored secret stays.
-    pub secret_file: Option<PathBuf>,
-    /// Name on the login page.
-    pub display_name: Option<String>,
-    /// Further scopes to ask for.
-    pub scopes: Option<Vec<String>>,
-    /// Domains whose people are admitted.
-    pub domains: Option<Vec<String>>,
-    /// Organisations of GitHub, or groups elsewhere, whose members are admitted.
-    pub organisations: Option<Vec<String>>,
-    /// Claims that people need, as CLAIM=VALUE.
-    pub admits: Option<Vec<String>>,
-    /// Whether an admitted person gets an account at the first login.
-    pub create_accounts: Option<bool>,
-    /// Whether the accounts that it creates may log in without it.
-    pub allow_local_logins: Option<bool>,
-    /// Whether the guests of a tenant of Entra ID are admitted.
-    pub allow_guests: Option<bool>,
-    /// Whether the login names of new accounts are confirmed, so that they get SSH keys.
-    pub confirm_names: Option<bool>,
-    /// CLAIM=CLIENT: links the account whose external id from this SCIM client equals the claim.
-    pub link_by: Option<String>,
-    /// Values of the claim amr that count as a second factor.
-    pub trusted_amr: Option<Vec<String>>,
-    /// Ways in which it differs: no_userinfo, no_auth_time, no_profile_scope, no_email_scope, form_post.
-    pub quirks: Option<Vec<String>>,
-    /// JSON Web Key Set as text, for workloads whose issuer the servers cannot reach.
-    pub keys: Option<String>,
-    /// Further attributes, such as disabled.
-    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
-    pub attributes: Attributes,
-    /// The content of `secret_file`, or the client secret from a migration.
-    #[serde(skip)]
-    pub secret: Option<Password>,
 }
 
 /// A receiver of deliveries. It has either `scim` or `webhook`.

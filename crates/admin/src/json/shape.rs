@@ -116,13 +116,32 @@ pub struct Integer {
 impl Object {
     /// Returns the shape of a message of the API.
     pub fn for_message<M: Name + 'static>() -> Arc<Self> {
-        static KNOWN: LazyLock<Mutex<HashMap<TypeId, Arc<Object>>>> = LazyLock::new(Mutex::default);
-        let mut known = KNOWN.lock();
-        let object = known.entry(TypeId::of::<M>()).or_insert_with(|| {
+        Arc::clone(Self::cached::<M>())
+    }
+
+    /// Like [`for_message`](Self::for_message), for callers that keep references into the shape.
+    pub fn cached<M: Name + 'static>() -> &'static Arc<Self> {
+        static KNOWN: LazyLock<Mutex<HashMap<TypeId, &'static Arc<Object>>>> =
+            LazyLock::new(Mutex::default);
+        *KNOWN.lock().entry(TypeId::of::<M>()).or_insert_with(|| {
             let message = DESCRIPTORS.get_message_by_name(&M::full_name());
-            Arc::new(Self::new(&message.expect("the API has this message")))
-        });
-        Arc::clone(object)
+            let object = Self::new(&message.expect("the API has this message"));
+            &*Box::leak(Box::new(Arc::new(object)))
+        })
+    }
+
+    /// Returns the shape of the fields that a request can set, including those that responses omit.
+    #[must_use]
+    pub fn writable(&self) -> Self {
+        let mut object = self.clone();
+        object.fields.retain(|field| !field.rule.output);
+        for field in &mut object.fields {
+            field.rule.input = false;
+            if let Shape::Object(inner) = &mut field.shape {
+                *inner = inner.writable();
+            }
+        }
+        object
     }
 
     pub fn new(message: &MessageDescriptor) -> Self {

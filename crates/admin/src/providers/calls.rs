@@ -12,11 +12,11 @@ use quorid_api::{
 use quorid_directory::{ObjectId, providers::Permission};
 use quorid_service::{
     AtRevision, ReadConsistency,
-    providers::{Error, Preset, SaveOptions, Settings, ShownLink, Status},
+    providers::{Error, SaveOptions, ShownLink},
 };
 use zeroize::Zeroizing;
 
-use super::{expand, provider_settings};
+use super::{expand, message, settings};
 use crate::{
     ErrorKind,
     call::{Call, CallResult},
@@ -32,7 +32,7 @@ impl Call<'_> {
         let name = Some(request.name.as_str()).filter(|name| !name.is_empty());
         let listed = self.service.providers().list(self.caller, name).await?;
         Ok(listed.map(|all| ListProvidersResponse {
-            providers: all.into_iter().map(provider).collect(),
+            providers: all.into_iter().map(message).collect(),
         }))
     }
 
@@ -41,13 +41,16 @@ impl Call<'_> {
         request: SaveProviderRequest,
     ) -> CallResult<proto::Provider> {
         let secret = Zeroizing::new(request.client_secret);
-        let settings = settings(request.settings.unwrap_or_default())?;
+        let settings = settings(&proto::Provider {
+            settings: request.settings,
+            ..proto::Provider::default()
+        })?;
         Ok(self
             .service
             .providers()
             .save(self.caller, settings, None, &secret, SaveOptions::default())
             .await?
-            .map(provider))
+            .map(message))
     }
 
     pub(crate) async fn get_provider(
@@ -107,7 +110,10 @@ impl Call<'_> {
             .get_or_insert_default()
             .name
             .clone_from(&old.name);
-        expand(&mut provider, &given.cloned().unwrap_or_default(), &old)?;
+        // Values outside the mask do not count as given.
+        let masked = patch::merge(&UpdateProviderRequest::default(), &request, mask)?;
+        let given = masked.provider.and_then(|provider| provider.settings);
+        expand(&mut provider, &given.unwrap_or_default(), &old)?;
         call.store_provider(provider, &Zeroizing::new(request.client_secret), options)
             .await
     }
@@ -136,7 +142,7 @@ impl Call<'_> {
         let found = value
             .into_iter()
             .find(|status| id.is_none_or(|id| status.id == id));
-        let value = provider(found.ok_or_else(|| {
+        let value = message(found.ok_or_else(|| {
             let why = format!("there is no identity provider `{}`", key.escape_debug());
             crate::Error::new(ErrorKind::NoProvider, why)
         })?);
@@ -150,13 +156,7 @@ impl Call<'_> {
         secret: &str,
         options: SaveOptions,
     ) -> CallResult<proto::Provider> {
-        let mut settings = settings(new.settings.unwrap_or_default())?;
-        for quirk in &new.quirks {
-            settings.quirks.push(quirk.parse().map_err(|_| {
-                let why = format!("unknown quirk `{}`", quirk.escape_debug());
-                CallError::invalid_setting("quirks", why)
-            })?);
-        }
+        let settings = settings(&new)?;
         let permissions: Vec<_> = [
             (Permission::LocalLogins, new.allow_local_logins),
             (Permission::Guests, new.allow_guests),
@@ -176,7 +176,7 @@ impl Call<'_> {
             secret,
             options,
         );
-        let mut saved = saved.await?.map(provider);
+        let mut saved = saved.await?.map(message);
         self.use_up_key().await;
         self.clear_provisional(&mut saved.value.etag, None);
         Ok(saved)
@@ -242,48 +242,6 @@ impl Call<'_> {
         // After a dry run, the link still exists.
         remaining.value.retain(|link| link.provider != provider);
         Ok(remaining.map(links))
-    }
-}
-
-fn settings(given: proto::ProviderSettings) -> Result<Settings, RequestError> {
-    let preset = Preset::parse(&given.preset).or(given.preset.is_empty().then_some(Preset::Oidc));
-    Ok(Settings {
-        name: given.name,
-        label: given.label,
-        preset: preset.ok_or_else(|| {
-            RequestError::Message(
-                "`preset` must be google, entra, gitlab, github, adfs, okta, keycloak or oidc"
-                    .to_owned(),
-            )
-        })?,
-        issuer: given.issuer,
-        client_id: given.client_id,
-        scopes: given.scopes,
-        admits: given.admits,
-        creates: given.creates,
-        links_by: given.links_by,
-        trusted_amr: given.trusted_amr,
-        keys: given.keys,
-        quirks: Vec::new(),
-    })
-}
-
-fn provider(status: Status) -> proto::Provider {
-    let quirks = status.settings.quirks.iter();
-    proto::Provider {
-        allow_local_logins: status.permissions.contains(&Permission::LocalLogins),
-        allow_guests: status.permissions.contains(&Permission::Guests),
-        confirm_names: status.permissions.contains(&Permission::Names),
-        quirks: quirks.map(|quirk| quirk.as_str().to_owned()).collect(),
-        id: status.id.to_string(),
-        etag: status.version.etag(),
-        settings: Some(provider_settings(status.settings)),
-        state: status.state.as_str().to_owned(),
-        explanation: status.state.explanation().to_owned(),
-        secret_fingerprint: status.secret_fingerprint,
-        redirect_uri: status.redirect_uri,
-        links: status.links as u64,
-        ..proto::Provider::default()
     }
 }
 

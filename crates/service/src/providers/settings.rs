@@ -53,7 +53,7 @@ impl State {
 }
 
 /// A provider, as admins see it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Status {
     /// Id of its service account.
     pub id: ObjectId,

@@ -1,4 +1,83 @@
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde_json::{Map, Value, json};
+
 use super::*;
+use crate::json::{
+    ApiMessage,
+    shape::{Count, Field, Object, Shape},
+};
+
+impl<M: ApiMessage> JsonSchema for Resource<M> {
+    fn schema_name() -> Cow<'static, str> {
+        M::NAME.into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let object = Object::for_message::<M>().writable();
+        let fields = object.keyed_fields().into_iter();
+        let mut properties: Map<_, _> = fields
+            .map(|field| (field.key.clone(), field_schema(field)))
+            .collect();
+        let secret_file = json!({
+            "description": "File with the secret. Without one, the stored secret stays.",
+            "type": ["string", "null"],
+        });
+        properties.insert("secret_file".to_owned(), secret_file);
+        let mut attributes = generator.subschema_for::<Attributes>().to_value();
+        attributes["description"] = "Further attributes, such as disabled.".into();
+        properties.insert("attributes".to_owned(), attributes);
+        json_schema!({
+            "description": object.description,
+            "type": "object",
+            "properties": properties,
+            "required": ["name"],
+            "additionalProperties": false,
+        })
+    }
+}
+
+fn field_schema(field: &Field) -> Value {
+    let kind = match field.shape {
+        Shape::Bool => "boolean",
+        Shape::Integer(_) => "integer",
+        Shape::Text | Shape::Bytes | Shape::Enum(_) | Shape::Time | Shape::Duration => "string",
+        Shape::AnyList => "array",
+        Shape::AnyValue | Shape::AnyObject | Shape::Object(_) => "object",
+    };
+    let mut value = json!({"type": kind});
+    if let Some(ui) = field.ui.as_ref().filter(|ui| !ui.choice.is_empty()) {
+        value["examples"] = json!(ui.choice);
+    }
+    let mut schema = match field.count {
+        Count::One | Count::Optional => value,
+        Count::List => json!({"type": "array", "items": value}),
+        Count::Map => json!({"type": "object", "additionalProperties": value}),
+    };
+    if !field.rule.required {
+        schema["type"] = json!([schema["type"], "null"]);
+    }
+    schema["description"] = json!(field.description);
+    schema
+}
+
+#[test]
+fn a_provider_is_written_with_all_keys_that_were_read() {
+    let entry = json!({
+        "name": "acme", "preset": "entra", "issuer": "https://id.example", "tenant": "t",
+        "client_id": "id", "secret_file": "secret", "display_name": "Acme", "scopes": ["groups"],
+        "domains": ["example.org"], "organisations": ["staff"], "admits": ["a=b"],
+        "create_accounts": true, "allow_local_logins": true, "allow_guests": true,
+        "confirm_names": true, "link_by": "oid=scim", "trusted_amr": ["mfa"],
+        "quirks": ["form_post"], "keys": "{}", "attributes": {"disabled": true},
+    });
+    let text = json!({"provider": [entry]}).to_string();
+    let document = Document::parse(&text, "f").expect("valid");
+    let toml = toml::to_string(&document).expect("TOML");
+    let again = Document::parse(&toml, "f").expect("valid");
+    assert_eq!(json!(again.provider), json!([entry]));
+}
 
 #[test]
 fn toml_and_json_describe_the_same_apps_with_their_lines() {
@@ -35,6 +114,22 @@ fn unknown_keys_missing_names_and_repeated_apps_are_refused() {
             "twice",
         ),
         ("[[app]]\nname = \"a\"\nscopes = [\"read\"]\n", "map"),
+        (
+            "\n[[provider]]\nname = \"a\"\nscopes = \"read\"\n",
+            "f, line 2: invalid TOML: scopes: expected an array",
+        ),
+        (
+            "[[provider]]\nname = \"a\"\nstate = \"disabled\"\n",
+            "unknown field `state`, expected one of `name`",
+        ),
+        (
+            "[[provider]]\npreset = \"google\"\n",
+            "missing field `name`",
+        ),
+        (
+            r#"{"provider": [{"name": "a", "admits": ["a=b"], "admits": []}]}"#,
+            "duplicate field `admits`",
+        ),
         ("[settings]\nhistory = 1.5\n", "a whole number"),
         ("managed_by = \"\"\n", "needs a name"),
         ("managed_by = \"keycloak:office\"\n", "needs a name"),

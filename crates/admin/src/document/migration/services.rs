@@ -22,7 +22,6 @@ use crate::{
     Change, Result,
     document::{
         directory::{Directory, Kind, StoredObject},
-        file::ProviderEntry,
         providers::ProviderUpdate,
         secrets::Secrets,
     },
@@ -225,11 +224,11 @@ impl Migration<'_> {
             .and_then(|provider| provider.settings.clone());
         let kept =
             stored_settings.filter(|old| old.client_id == settings.client_id && is_same_admission);
-        let entry = ProviderEntry {
-            secret: Some(Password::from(source.secret.as_str())),
-            ..kept.unwrap_or(settings).into()
-        };
-        let update = ProviderUpdate::new(&entry, current.as_ref())?;
+        // Keycloak has no equivalent of the permissions and quirks, so they stay as they are.
+        let mut provider = current.clone().unwrap_or_default();
+        provider.settings = Some(kept.unwrap_or(settings));
+        let secret = Password::from(source.secret.as_str());
+        let update = ProviderUpdate::new(&provider, Some(&secret), current.as_ref())?;
         let mut changes = update
             .as_ref()
             .map(|update| update.changes.clone())

@@ -14,7 +14,7 @@ use crate::{
         file::Document,
         members::Members,
         object::Object,
-        providers::{ProviderUpdate, has_provider_key, set_permissions},
+        providers::{ProviderUpdate, has_provider_key},
     },
     model::{
         entry::{Attributes, Entry},
@@ -103,8 +103,8 @@ pub(super) async fn read(
             let why = "a service account that is not an identity provider already has this name";
             return Err(Error::input(why).context(place));
         }
-        set_permissions(value, schema, &mut spec.object)?;
-        spec.provider = ProviderUpdate::new(value, stored).map_err(|error| error.context(place))?;
+        spec.provider = ProviderUpdate::new(&value.message, value.secret.as_ref(), stored)
+            .map_err(|error| error.context(place))?;
         all.push(spec);
     }
     for Entry { place, value } in &document.group {

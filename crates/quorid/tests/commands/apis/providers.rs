@@ -2,7 +2,10 @@
 
 use std::fs;
 
-use quorid_api::{Code, Error, proto::CreateProviderRequest};
+use quorid_api::{
+    Code, Error,
+    proto::{CreateProviderRequest, UpdateProviderRequest},
+};
 use serde_json::json;
 
 use super::BILLING;
@@ -55,6 +58,24 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
         "{second:?}"
     );
     assert_eq!(directory.printed("history github"), history);
+
+    // An update ignores the values outside its mask.
+    let mut provider = client
+        .providers(Some("github"))
+        .await
+        .expect("listed")
+        .remove(0);
+    provider.settings.get_or_insert_default().admits = vec!["organisation=other".to_owned()];
+    let mut request = UpdateProviderRequest {
+        provider: Some(provider),
+        ..UpdateProviderRequest::default()
+    };
+    request.update_mask.get_or_insert_default().paths = vec!["label".to_owned()];
+    client.call(request).await.expect("updated");
+    assert_eq!(
+        directory.object("provider show github")["admits"],
+        changed["admits"]
+    );
 
     assert!(
         directory
@@ -129,8 +150,11 @@ async fn options_and_files_set_the_permissions_of_a_provider() {
     assert_eq!(permissions(), [true; 3]);
     directory.printed("provider modify github --allow-guests=false");
     assert_eq!(permissions(), [true, false, true]);
+    let plan = directory.printed(&format!("{apply} --dry-run"));
+    assert!(plan.contains("allow_local_logins: removes true"), "{plan}");
     directory.printed(&apply);
     assert_eq!(permissions(), [false, false, true]);
+    directory.printed(&format!("{apply} --check"));
 
     assert!(
         directory
