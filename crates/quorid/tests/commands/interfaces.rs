@@ -136,9 +136,9 @@ const CASES: [Case; 13] = [
         fields: &[
             ("name", "forge"),
             ("client_id", "id"),
-            ("secret", "s3cret"),
+            ("client_secret", "s3cret"),
             ("admits", "organisation=acme"),
-            ("creates", "yes"),
+            ("create_accounts", "yes"),
         ],
         expected: Expected::Valid,
     },
@@ -150,8 +150,8 @@ const CASES: [Case; 13] = [
             ("name", "open"),
             ("issuer", "https://idp.example"),
             ("client_id", "id"),
-            ("secret", "s3cret"),
-            ("creates", "yes"),
+            ("client_secret", "s3cret"),
+            ("create_accounts", "yes"),
         ],
         expected: Expected::Refusal("an identity provider that creates users needs a restriction"),
     },
@@ -163,7 +163,7 @@ const CASES: [Case; 13] = [
             ("name", "plain"),
             ("issuer", "http://idp.example"),
             ("client_id", "id"),
-            ("secret", "s3cret"),
+            ("client_secret", "s3cret"),
         ],
         expected: Expected::Refusal("the issuer must begin with https://"),
     },
@@ -172,7 +172,7 @@ const CASES: [Case; 13] = [
 async fn start() -> CliTestCluster {
     let site = CliTestCluster::start().await;
     site.set_up_sso();
-    site.write_file("secret", "s3cret");
+    site.write_file("client_secret", "s3cret");
     site.succeed(&["user", "create", "olga", &format!("--password={PASSWORD}")]);
     for line in [
         "user modify olga --set mail=olga@example.org",

@@ -3,6 +3,7 @@
 pub(crate) mod fields;
 pub(crate) mod labels;
 pub(crate) mod lists;
+pub(crate) mod message_form;
 pub(crate) mod objects;
 pub(crate) mod subject;
 pub(crate) mod suggestions;

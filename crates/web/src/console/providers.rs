@@ -6,24 +6,32 @@
 
 mod form;
 
-use http::StatusCode;
+use std::mem::take;
+
+use quorid_api::{
+    Provider, Request,
+    proto::{CreateProviderRequest, UpdateProviderRequest},
+};
 use quorid_directory::ObjectSelector;
 use quorid_service::{
     ReadConsistency, ServiceError,
-    providers::{Error, Preset, SaveOptions, State, Status, untestable_reason},
+    providers::{Error, Preset, State, Status, untestable_reason},
 };
 use strum::{Display, EnumString};
 
-use self::form::Draft;
 use super::{
-    Reply, authentication::confirmation, model::subject::Subject, not_found_page, visit::Visit,
+    Reply,
+    authentication::confirmation,
+    model::{message_form::MessageForm, subject::Subject},
+    not_found_page,
+    visit::Visit,
 };
 use crate::{
     html::{
         forms::ACTION,
         page::{
-            Badge, ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection,
-            Tone,
+            Badge, ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
+            PageSection, Tone,
         },
         problem,
     },
@@ -125,14 +133,37 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     let Some(preset) = Preset::parse(visit.parameter("preset")) else {
         return Ok(Reply::To(Url::Providers.into()));
     };
-    let mut draft = Draft::new(preset);
-    let form = draft.form(visit, visit.is_form_submission());
-    let settings = &draft.settings;
-    let name = if settings.name.is_empty() {
-        "NAME"
-    } else {
-        &settings.name
+    let submission = visit.is_form_submission().then_some(&visit.form);
+    let defaults = form::defaults(preset);
+    let initial = defaults.settings.clone().unwrap_or_default();
+    let name = submission.map_or(initial.name.as_str(), |form| form.get("name").trim());
+    let shown = CreateProviderRequest {
+        provider: Some(defaults),
+        ..CreateProviderRequest::default()
     };
+    let mut inputs = MessageForm::new(&shown, submission);
+    form::adjust_new(&mut inputs, preset);
+    let request = inputs
+        .read::<CreateProviderRequest>()
+        .map(|(mut request, _)| {
+            let provider = request.provider.get_or_insert_default();
+            let settings = provider.settings.get_or_insert_default();
+            name.clone_into(&mut settings.name);
+            // The inputs already have the scopes and quirks of a preset such as `okta`.
+            settings.preset.clone_from(&initial.preset);
+            if preset == Preset::Entra && !settings.issuer.contains("://") {
+                provider.tenant = take(&mut settings.issuer);
+            }
+            request
+        });
+    let name_field = HtmlFormField::new("name", "Name", name)
+        .with_help("Used in commands and URLs, such as google.")
+        .with_autocomplete("off");
+    let form = PageForm::new(Url::NewProvider, "Add the provider")
+        .hidden("preset", preset.as_str())
+        .field(name_field.required());
+    let form = form::finish(form, inputs, visit);
+    let name = if name.is_empty() { "NAME" } else { name };
     let registration = PageSection::new("At the provider")
         .lead(format!(
             "{} The redirect URI ends with the name that you choose below.",
@@ -146,37 +177,30 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
-    let existing = providers.list(&visit.caller, Some(&settings.name)).await?;
-    if !existing.value.is_empty() {
-        let text = "An identity provider with this name already exists. Choose another name.";
-        return Ok(page.error(StatusCode::CONFLICT, text).into());
-    }
-    let options = SaveOptions {
-        creates: true,
-        ..SaveOptions::default()
-    };
-    Ok(save(visit, draft, options)
-        .await
-        .unwrap_or_else(|error| error_reply(page, &error)))
+    Ok(save(visit, request, page).await?)
 }
 
-async fn save(visit: &Visit, draft: Draft, options: SaveOptions) -> Result<Reply, Error> {
-    let caller = confirmation::caller(visit)?;
-    let secret = visit.form.get("secret").trim();
-    let saved = visit
-        .service()
-        .providers()
-        .save(
-            &caller,
-            draft.settings,
-            Some(&draft.permissions),
-            secret,
-            options,
-        )
-        .await?;
-    Ok(Reply::To(
-        Url::Provider(&saved.value.settings.name).done("saved"),
-    ))
+/// Sends the request of a form. If that fails, shows `page` with the error.
+async fn save(
+    visit: &Visit,
+    request: Result<impl Request<Response = Provider>, quorid_admin::Error>,
+    page: Page,
+) -> Result<Reply, ServiceError> {
+    let client = match confirmation::caller(visit) {
+        Ok(caller) => visit.client_as(caller),
+        Err(error) => return Ok(page.service_error(&error).into()),
+    };
+    let saved = match request {
+        Ok(request) => Box::pin(client.call(request)).await.map_err(Into::into),
+        Err(error) => Err(error),
+    };
+    Ok(match saved {
+        Ok(provider) => {
+            let name = provider.settings.unwrap_or_default().name;
+            Reply::To(Url::Provider(&name).done("saved"))
+        }
+        Err(error) => page.plan_error(&error)?.into(),
+    })
 }
 
 /// Shows the page of a provider, or executes one of its forms.
@@ -187,11 +211,25 @@ pub(super) async fn show(visit: &Visit, name: &str) -> Result<Reply, Error> {
         return Ok(Reply::Page(not_found_page(visit)));
     };
     let action = visit.form.get(ACTION).parse();
-    let mut draft = Draft::from_status(&status);
-    let form = draft.form(visit, action == Ok(Action::Save));
+    let shown = UpdateProviderRequest {
+        provider: Some(quorid_admin::providers::message(status.clone())),
+        ..UpdateProviderRequest::default()
+    };
+    let submission = (action == Ok(Action::Save)).then_some(&visit.form);
+    let mut inputs = MessageForm::new(&shown, submission);
+    form::adjust(&mut inputs, status.settings.preset);
+    let request = inputs
+        .read::<UpdateProviderRequest>()
+        .map(|(mut request, mask)| {
+            let provider = request.provider.get_or_insert_default();
+            provider.settings.get_or_insert_default().name = status.id.to_string();
+            request.update_mask = Some(mask);
+            request
+        });
+    let form = form::finish(PageForm::new(Url::Provider(name), "Save"), inputs, visit);
     let page = page(visit, &status, form);
     let result = match action {
-        Ok(Action::Save) => save(visit, draft, SaveOptions::default()).await,
+        Ok(Action::Save) => return Ok(save(visit, request, page).await?),
         Ok(Action::Test) => {
             let result = providers.test(caller, name).await;
             result.map(|()| Reply::To(Url::Provider(name).done("tested")))

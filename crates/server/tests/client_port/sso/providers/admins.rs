@@ -150,12 +150,12 @@ async fn an_admin_adds_tests_and_removes_a_provider_in_the_console() {
     let fields = |password, admits| {
         [
             ("name", "acme"),
-            ("label", "Acme"),
+            ("display_name", "Acme"),
             ("issuer", &*site.acme.issuer),
             ("client_id", mock::CLIENT_ID),
-            ("secret", mock::SECRET),
+            ("client_secret", mock::SECRET),
             ("admits", admits),
-            ("creates", "yes"),
+            ("create_accounts", "yes"),
             ("password", password),
         ]
     };
@@ -183,12 +183,28 @@ async fn an_admin_adds_tests_and_removes_a_provider_in_the_console() {
         .await;
     let page = assert_page(added, 200, "The provider was saved");
     let mut ticked = fields("sesame", "email_domain=example.org").to_vec();
-    ticked.push(("confirms_names", "yes"));
-    assert_page(
+    ticked.extend([
+        ("confirm_names", "yes"),
+        ("trusted_amr", "hwk\r\n swk \r\n"),
+    ]);
+    let saved = assert_page(
         browser.press(&page, "Save", &ticked).await,
         200,
         "was saved",
     );
+    assert_eq!(
+        site.values("acme", "provider_trusted_amr").await,
+        ["hwk", "swk"]
+    );
+    // An emptied input clears its setting, but an empty secret keeps the stored one.
+    let mut cleared = ticked.clone();
+    cleared.retain(|(name, _)| !["trusted_amr", "client_secret"].contains(name));
+    assert_page(
+        browser.press(&saved, "Save", &cleared).await,
+        200,
+        "was saved",
+    );
+    assert!(site.values("acme", "provider_trusted_amr").await.is_empty());
     assert_page(
         browser.press(&page, "Test", &[]).await,
         200,
