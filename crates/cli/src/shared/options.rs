@@ -13,11 +13,12 @@ pub(crate) const SHARED_HEADINGS: [&str; 2] = ["Client options", "Output options
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Output options")]
 pub(crate) struct CliOutputOptions {
-    /// Output format: human-readable text, or JSON for scripts [env: QUORID_OUTPUT] [default: text]
-    #[arg(long, value_name = "FORMAT", value_enum, hide_possible_values = false)]
+    // Listing the values with their descriptions would put every option on lines of its own.
+    /// Output format: text, or json for scripts [env: QUORID_OUTPUT] [default: text]
+    #[arg(long, value_name = "FORMAT", value_enum, hide_possible_values = true)]
     pub(crate) output: Option<CliOutputFormat>,
-    /// When to use colored output [env: QUORID_COLOR] [default: auto]
-    #[arg(long, value_name = "WHEN", value_enum)]
+    /// When to use colors: auto, always or never [env: QUORID_COLOR] [default: auto]
+    #[arg(long, value_name = "WHEN", value_enum, hide_possible_values = true)]
     pub(crate) color: Option<ColorMode>,
     /// Write log messages to standard error; -vv logs more
     #[arg(short, long, action = clap::ArgAction::Count)]
