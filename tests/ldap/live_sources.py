@@ -292,7 +292,7 @@ def referral(site: Site, slapd: Slapd) -> None:
 
 
 def retirement(site: Site) -> None:
-    unstored = site.cluster.run_json("source", "show", "corp")["unstored_users"]
+    unstored = site.cluster.run_json("source", "show", "corp", "--without-password")["usernames"]
     expect("the source lists who has no stored password", ["alima" in unstored, "hire100" in unstored], [False, True])
     site.expect_output("source", "remove", "corp", says=f"need a password reset: {len(unstored)} (")
     expect("a stored password works once the source is gone", site.accepts("alima", SECOND), True)

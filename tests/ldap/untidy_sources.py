@@ -52,7 +52,7 @@ def sync(site: Site, *options: str) -> str:
     def run(*more: str) -> list[str]:
         output = site.quorid("source", "sync", "corp", "--approve", "99", "--output", "json", *options, *more).stdout
         result = next(json.loads(line) for line in output.splitlines() if '"summary"' in line)
-        return [*result["details"], result["summary"], result["error"]]
+        return [*result["details"], result["summary"], result["error"] or ""]
 
     preview, done = run("--dry-run"), run()
     expect("the preview equals the run", preview, done)

@@ -212,6 +212,8 @@ def patches(site: Site) -> None:
             response = api.send("PATCH", path, {field: sent} | untested(path))
             check(f"{path}: status for {field} = {sent}: {response.body[:200]!r}", response.status, 200)
             found, wanted = api.get(path), before | {field: expected}
+            if field == "paused" and expected:
+                wanted["status"] = "paused"
             check(
                 f"{path}: {field} = {sent}", without(found, "lag_ms", *VERSIONS), without(wanted, "lag_ms", *VERSIONS)
             )

@@ -1,23 +1,25 @@
 //! gRPC service `Sources`: the HR files and LDAP servers that users are synced from.
 
+use std::{mem::take, time::Duration};
+
 use quorid_api::{
     Reason,
     proto::{
         CreateSourceRequest, DeleteSourceRequest, GetSourceRequest, LdapSourceSettings,
         ListSourcesRequest, ListUnstoredPasswordsRequest, ListUnstoredPasswordsResponse,
         RecordFileSyncRequest, RemoveSourceRequest, SetSourceRequest, Source, SourceList,
-        StartSyncRequest, SyncSourceRequest, TestSourceRequest, TestSourceResponse,
+        SourceSettings, StartSyncRequest, SyncSourceRequest, TestSourceRequest, TestSourceResponse,
         UpdateSourceRequest,
     },
 };
 use quorid_directory::{Revision, SourceRun, SourceStep};
 use quorid_service::{AtRevision, SsoUpdateError};
 
+use super::{filter, spec};
 use crate::{
-    Error, ErrorKind,
+    Error, ErrorKind, Result,
     call::{Call, CallResult},
     convert, patch,
-    status::CallError,
 };
 
 /// Maximum number of users without a stored password that a response names.
@@ -91,13 +93,14 @@ impl Call<'_> {
         let Some(call) = call else {
             return self.source(name_of(&source)).await;
         };
-        let options = SetSourceRequest {
+        let save = SetSourceRequest {
+            settings: Some(checked_settings(&source, None, &request.bind_password)?),
             bind_password: request.bind_password,
             skip_test: request.skip_test,
             create: true,
             ..SetSourceRequest::default()
         };
-        call.store_source(source, options, None).await
+        call.store_source(source, save, None).await
     }
 
     pub(crate) async fn update_source(self, request: UpdateSourceRequest) -> CallResult<Source> {
@@ -112,17 +115,18 @@ impl Call<'_> {
         let mask = request.update_mask.as_ref();
         let merged = patch::merge(&stored, &request, mask)?;
         let source = merged.source.unwrap_or_default();
+        let stored_ldap = stored.source.and_then(|source| source.settings?.ldap);
+        let settings = checked_settings(&source, stored_ldap.as_ref(), &request.bind_password)?;
         // An admin must be able to pause a source whose servers are down.
-        let ldap_of = |source: &Source| source.settings.clone()?.ldap;
-        let keeps_ldap = request.bind_password.is_empty()
-            && ldap_of(&source) == stored.source.as_ref().and_then(ldap_of);
-        let options = SetSourceRequest {
+        let keeps_ldap = request.bind_password.is_empty() && settings.ldap == stored_ldap;
+        let save = SetSourceRequest {
+            settings: Some(settings),
             bind_password: request.bind_password,
             skip_test: request.skip_test || keeps_ldap,
             ..SetSourceRequest::default()
         };
         let expected_version = convert::expected_version(&request.etag)?;
-        call.store_source(source, options, expected_version).await
+        call.store_source(source, save, expected_version).await
     }
 
     pub(crate) async fn delete_source(self, request: DeleteSourceRequest) -> CallResult<()> {
@@ -192,33 +196,55 @@ impl Call<'_> {
         select(self.sources().await?, name)
     }
 
-    /// Stores a source. `options` has all fields but the settings.
+    /// Executes `save`, which has the settings of `source`. A dry run returns `source`.
     async fn store_source(
         self,
         mut source: Source,
-        options: SetSourceRequest,
+        save: SetSourceRequest,
         expected_version: Option<Revision>,
     ) -> CallResult<Source> {
-        let mut settings = source.settings.clone().unwrap_or_default();
-        settings.every_minutes = source.every.map_or(Some(0), whole_minutes).ok_or_else(|| {
-            CallError::invalid_setting("every", "the interval must be a whole number of minutes")
-        })?;
-        // In JSON, a file source has empty LDAP settings.
-        settings
-            .ldap
-            .take_if(|ldap| *ldap == LdapSourceSettings::default());
-        let request = SetSourceRequest {
-            settings: Some(settings),
-            ..options
-        };
-        let all = Box::pin(self.save_source_at(request, expected_version)).await?;
+        let mut all = Box::pin(self.save_source_at(save, expected_version)).await?;
         self.use_up_key().await;
-        if self.caller.dry_run {
+        let test_results = take(&mut all.value.test_results);
+        let mut stored = if self.caller.dry_run {
             source.etag.clear();
-            return self.at_current_revision(source);
-        }
-        select(all, name_of(&source))
+            self.at_current_revision(source)?
+        } else {
+            select(all, name_of(&source))?
+        };
+        stored.value.test_results = test_results;
+        Ok(stored)
     }
+}
+
+/// Checks the settings of a source. A CA or a filter that is already stored stays valid.
+fn checked_settings(
+    source: &Source,
+    stored: Option<&LdapSourceSettings>,
+    bind_password: &str,
+) -> Result<SourceSettings> {
+    let mut settings = source.settings.clone().unwrap_or_default();
+    quorid_directory::SourceSettings::check_name(&settings.name)
+        .map_err(|why| Error::invalid(why).with_field("name"))?;
+    settings.every_minutes = match source.every {
+        Some(every) => spec::interval_minutes(Duration::try_from(every).unwrap_or_default())?,
+        None => 0,
+    };
+    let ldap = settings.ldap.unwrap_or_default();
+    let stored = stored.cloned().unwrap_or_default();
+    if !ldap.ca.is_empty() && ldap.ca != stored.ca {
+        spec::check_ca(&ldap.ca, "the CA")?;
+    }
+    for (field, new, old) in [
+        ("user_filter", &ldap.user_filter, &stored.user_filter),
+        ("group_filter", &ldap.group_filter, &stored.group_filter),
+    ] {
+        if new != old {
+            filter::reject_quotes(new).map_err(|error| error.with_field(field))?;
+        }
+    }
+    settings.ldap = spec::ldap_or_file(ldap, !bind_password.is_empty())?;
+    Ok(settings)
 }
 
 fn name_of(source: &Source) -> &str {
@@ -237,11 +263,4 @@ fn select(all: AtRevision<SourceList>, name: &str) -> CallResult<Source> {
         Error::new(ErrorKind::NotFound(Reason::SourceNotFound), why)
     })?;
     Ok(AtRevision { value, revision })
-}
-
-fn whole_minutes(duration: prost_types::Duration) -> Option<u32> {
-    if duration.nanos != 0 || duration.seconds % 60 != 0 {
-        return None;
-    }
-    u32::try_from(duration.seconds / 60).ok()
 }

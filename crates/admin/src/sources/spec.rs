@@ -1,6 +1,7 @@
-//! The settings of a source, as `quorid source` and the table `[[source]]` of a file give them.
+//! The settings of a source, as the table `[[source]]` of a file gives them, and the checks that
+//! files share with the API.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use quorid_api::{
     Password,
@@ -9,7 +10,7 @@ use quorid_api::{
 use quorid_service::secret_fingerprint;
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, Files, Result, model::entry::non_default, sources::filter};
+use crate::{Error, Files, Result, model::entry::non_default};
 
 const DAY_MINUTES: u32 = 24 * 60;
 
@@ -60,15 +61,6 @@ pub struct SourceSpec {
 impl SourceSpec {
     /// Builds the request that stores this spec. The server is asked to test the source only if the
     /// LDAP settings or the password change, so that it can be paused while its replicas are down.
-    pub fn request(&self, stored: Option<&Source>, files: &dyn Files) -> Result<SetSourceRequest> {
-        for text in self.user_filter.iter().chain(&self.group_filter) {
-            filter::reject_quotes(text)?;
-        }
-        self.file_request(stored, files)
-    }
-
-    /// Like [`request`](Self::request), for a `[[source]]` table of a file. It accepts filters with
-    /// quoted values, which an export of a stored source may have.
     pub(crate) fn file_request(
         &self,
         stored: Option<&Source>,
@@ -124,18 +116,7 @@ impl SourceSpec {
             ignored: self.ignored.clone().unwrap_or(fallback.ignored),
             store_passwords: self.store_passwords.unwrap_or(fallback.store_passwords),
         };
-        if self.secret.is_some() && ldap.bind_dn.is_empty() {
-            return Err(Error::invalid("a bind password needs a bind DN"));
-        }
-        if ldap == LdapSourceSettings::default() {
-            return Ok(None);
-        }
-        if ldap.urls.is_empty() {
-            return Err(Error::invalid(
-                "a source without URLs is a file source, and cannot have LDAP settings",
-            ));
-        }
-        Ok(Some(ldap))
+        ldap_or_file(ldap, self.secret.is_some())
     }
 
     /// The PEM text of `ca` or `ca_file`. `None` if the spec has neither.
@@ -149,12 +130,7 @@ impl SourceSpec {
         let name = files.describe("the CA file", path);
         let text = files.read(path);
         let text = text.map_err(|why| Error::input(format!("cannot read {name}: {why}")))?;
-        // An empty text would select the system's CAs, and a key would end up in exports.
-        if !text.contains("BEGIN CERTIFICATE") || text.contains("PRIVATE KEY") {
-            return Err(Error::input(format!(
-                "{name} must contain PEM certificates, and no private key"
-            )));
-        }
+        check_ca(&text, &name)?;
         Ok(Some(text))
     }
 }
@@ -182,7 +158,7 @@ impl From<SourceSettings> for SourceSpec {
 }
 
 /// Finds a source by its name, in any case.
-pub fn find<'a>(sources: &'a [Source], name: &str) -> Option<&'a Source> {
+pub(crate) fn find<'a>(sources: &'a [Source], name: &str) -> Option<&'a Source> {
     sources.iter().find(|source| {
         let settings = source.settings.as_ref();
         settings.is_some_and(|settings| settings.name.eq_ignore_ascii_case(name))
@@ -190,8 +166,7 @@ pub fn find<'a>(sources: &'a [Source], name: &str) -> Option<&'a Source> {
 }
 
 /// Formats an interval in the largest unit that divides it, such as `90m` or `1d`.
-#[must_use]
-pub fn format_interval(minutes: u32) -> String {
+fn format_interval(minutes: u32) -> String {
     if minutes.is_multiple_of(DAY_MINUTES) {
         format!("{}d", minutes / DAY_MINUTES)
     } else if minutes.is_multiple_of(60) {
@@ -203,17 +178,49 @@ pub fn format_interval(minutes: u32) -> String {
 
 /// Parses an interval such as `6h` into minutes.
 fn parse_interval(text: &str) -> Result<u32> {
+    interval_minutes(humantime::parse_duration(text).unwrap_or_default())
+        .map_err(|error| error.context(&format!("invalid interval `{text}`")))
+}
+
+/// Checks an interval, and converts it to minutes.
+pub(super) fn interval_minutes(interval: Duration) -> Result<u32> {
     let allowed = 1..=quorid_directory::SourceSettings::EVERY_MINUTES_MAX;
-    if let Ok(span) = humantime::parse_duration(text)
-        && span.as_secs().is_multiple_of(60)
-        && let Ok(minutes) = u32::try_from(span.as_secs() / 60)
+    if let Ok(minutes) = u32::try_from(interval.as_secs() / 60)
+        && interval == Duration::from_mins(minutes.into())
         && allowed.contains(&minutes)
     {
         return Ok(minutes);
     }
-    Err(Error::invalid(format!(
-        "invalid interval `{text}`: use whole minutes up to a year, such as 15m, 6h or 7d"
-    )))
+    let why = "the interval must be whole minutes up to a year, such as 15m, 6h or 7d";
+    Err(Error::invalid(why).with_field("every"))
+}
+
+/// Checks the PEM text of a CA. `name` says where it comes from.
+pub(super) fn check_ca(text: &str, name: &str) -> Result {
+    // An empty text would select the system's CAs, and a key would end up in exports.
+    if !text.contains("BEGIN CERTIFICATE") || text.contains("PRIVATE KEY") {
+        let why = format!("{name} must contain PEM certificates, and no private key");
+        return Err(Error::input(why).with_field("ca"));
+    }
+    Ok(())
+}
+
+/// Checks that LDAP settings are complete. `None` if they are empty, as for a file source.
+pub(super) fn ldap_or_file(
+    ldap: LdapSourceSettings,
+    has_password: bool,
+) -> Result<Option<LdapSourceSettings>> {
+    if has_password && ldap.bind_dn.is_empty() {
+        return Err(Error::invalid("a bind password needs a bind DN").with_field("bind_dn"));
+    }
+    if ldap == LdapSourceSettings::default() {
+        return Ok(None);
+    }
+    if ldap.urls.is_empty() {
+        let why = "a source without URLs is a file source, and cannot have LDAP settings";
+        return Err(Error::invalid(why).with_field("urls"));
+    }
+    Ok(Some(ldap))
 }
 
 #[cfg(test)]
@@ -228,7 +235,7 @@ mod tests {
     fn stored() -> Source {
         let spec = spec("urls = ['ldaps://a.example']\nbind_dn = 'cn=a'\nevery = '2h'");
         Source {
-            settings: spec.request(None, &NoFiles).expect("valid").settings,
+            settings: spec.file_request(None, &NoFiles).expect("valid").settings,
             bind_password_fingerprint: secret_fingerprint(b"old"),
             ..Source::default()
         }
@@ -241,7 +248,7 @@ mod tests {
                 keeps_omitted,
                 ..spec("urls = ['ldaps://b.example']")
             };
-            let request = spec.request(Some(&stored()), &NoFiles).expect("valid");
+            let request = spec.file_request(Some(&stored()), &NoFiles).expect("valid");
             let settings = request.settings.expect("settings");
             assert_eq!(settings.every_minutes, every_minutes);
             assert_eq!(settings.ldap.expect("LDAP").bind_dn, bind_dn);
@@ -261,7 +268,7 @@ mod tests {
                 keeps_omitted: true,
                 ..spec(keys)
             };
-            let request = spec.request(Some(&stored()), &NoFiles).expect("valid");
+            let request = spec.file_request(Some(&stored()), &NoFiles).expect("valid");
             assert_eq!(request.skip_test, !is_tested, "{keys}");
         }
     }
@@ -277,7 +284,7 @@ mod tests {
             ("ca = 'x'\nca_file = 'ca.pem'", "either ca or ca_file"),
             ("ca_file = 'ca.pem'", "cannot read the CA file"),
         ] {
-            let error = spec(keys).request(None, &NoFiles).map(drop);
+            let error = spec(keys).file_request(None, &NoFiles).map(drop);
             let message = error.expect_err(keys).message;
             assert!(message.contains(part), "{keys}: {message}");
         }

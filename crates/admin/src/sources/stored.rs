@@ -239,15 +239,17 @@ impl Call<'_> {
         let ldap = source.settings.ldap.as_ref();
         let secret = ldap.and_then(|ldap| self.service.sso().site_secret(&ldap.secret));
         let minutes = source.settings.every_minutes;
+        let overdue = source.is_overdue(self.frontend.clock.now());
         proto::Source {
             etag: source.version().etag(),
-            every: (minutes != 0).then_some(prost_types::Duration {
-                seconds: i64::from(minutes) * 60,
-                nanos: 0,
-            }),
+            kind: if ldap.is_some() { "ldap" } else { "file" }.to_owned(),
+            status: status(&source, overdue).to_owned(),
+            test_results: Vec::new(),
+            every: (minutes != 0).then_some(duration(minutes)),
+            interval: Some(duration(source.settings.interval_minutes())),
             interval_minutes: source.settings.interval_minutes(),
             last_success_time: source.last_success.map(timestamp),
-            overdue: source.is_overdue(self.frontend.clock.now()),
+            overdue,
             last_run: source.last_run.map(run_message),
             preview: source.preview.map(run_message),
             pending_request: source.request.map_or(0, |request| request.revision.0),
@@ -260,6 +262,23 @@ impl Call<'_> {
                 ldap: source.settings.ldap.map(ldap_message),
             }),
         }
+    }
+}
+
+fn status(source: &SyncSource, is_overdue: bool) -> &'static str {
+    match &source.last_run {
+        _ if source.settings.is_paused => "paused",
+        Some(run) if !run.error.is_empty() => "failed",
+        _ if is_overdue => "overdue",
+        Some(_) => "ok",
+        None => "new",
+    }
+}
+
+fn duration(minutes: u32) -> prost_types::Duration {
+    prost_types::Duration {
+        seconds: i64::from(minutes) * 60,
+        nanos: 0,
     }
 }
 

@@ -7,13 +7,19 @@ mod sync;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_admin::sources::spec as source_spec;
-use quorid_api::proto::{SetSourceRequest, Source};
-use serde_json::json;
+use quorid_admin::json::Json;
+use quorid_api::{
+    Code, Error, Reason,
+    proto::{
+        DeleteSourceRequest, GetSourceRequest, ListUnstoredPasswordsRequest, Source,
+        TestSourceRequest,
+    },
+};
 
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
+    expectation,
     options::ConnectionOptions,
     run::{ClientArgs, NoArgs, client},
     terminal::escape_lines,
@@ -26,7 +32,8 @@ Examples:
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
-  quorid source show corp";
+  quorid source show corp
+  quorid source show corp --without-password";
 
 const TEST_EXAMPLES: &str = "\
 Examples:
@@ -54,7 +61,7 @@ pub(crate) enum SourceCommand {
     List(ClientArgs<NoArgs>),
     /// Shows the settings and the last sync of a source
     #[command(after_help = SHOW_EXAMPLES)]
-    Show(ClientArgs<NameArgs>),
+    Show(ClientArgs<show::ShowArgs>),
     /// Tests the connection to each server of an LDAP source
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<NameArgs>),
@@ -86,49 +93,85 @@ impl SourceCommand {
     }
 }
 
-async fn test(args: NameArgs, context: &Context) -> CommandResult {
-    let settings = read(&args.name, context).await?.settings;
-    let settings = settings.unwrap_or_default();
-    let name = settings.name.clone();
-    if settings.ldap.is_none() {
+async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
+    let tested = context
+        .client
+        .call(TestSourceRequest { name: name.clone() })
+        .await;
+    let tested = tested.map_err(|error| failure(error, &name))?;
+    if !tested.error.is_empty() {
+        let why = tested.error;
+        let error =
+            quorid_admin::Error::rejected(Code::InvalidArgument, Reason::InvalidSetting, why);
+        return Err(error.into());
+    }
+    if tested.results.is_empty() {
         return Err(CommandFailure::usage(format!(
             "`{name}` is a file source, so there is no connection to test"
         )));
     }
-    let request = SetSourceRequest {
-        settings: Some(settings),
-        test_only: true,
-        ..SetSourceRequest::default()
-    };
-    let results = context.client.set_source(request).await?.test_results;
-    let json = json!({ "name": name, "test_results": results });
-    context.out.result(&json, escape_lines(&results))
+    context
+        .out
+        .result(&Json(&tested), escape_lines(&tested.results))
 }
 
 async fn remove(args: NameArgs, context: &Context) -> CommandResult {
-    let settings = read(&args.name, context).await?.settings;
-    let settings = settings.unwrap_or_default();
-    let name = &settings.name;
-    let list = context.client.unstored_passwords(name).await?;
-    context.client.remove_source(name).await?;
+    let name = args.name.to_ascii_lowercase();
+    let users = context
+        .client
+        .call(ListUnstoredPasswordsRequest { name: name.clone() })
+        .await;
+    let users = users.map_err(|error| failure(error, &name))?;
+    let request = DeleteSourceRequest {
+        name: name.clone(),
+        ..DeleteSourceRequest::default()
+    };
+    context.client.call(request).await?;
     let text = format!(
         "removed source {name}; its users and groups are kept, and disabled users stay disabled"
     );
-    context.report("removed", name, text)?;
-    if list.unstored_count > 0 {
+    context.report("removed", &name, text)?;
+    if users.count > 0 {
         context.out.warn(&format!(
             "users who now need a password reset: {}; to let them log in without a reset, add the \
              source again",
-            show::unstored(&list)
+            show::summarize(&users)
         ));
     }
     Ok(())
 }
 
 async fn read(name: &str, context: &Context) -> CommandResult<Source> {
-    let sources = context.client.sources().await?;
-    source_spec::find(&sources, name).cloned().ok_or_else(|| {
-        CommandFailure::not_found(Cause::NoSource, format!("there is no source `{name}`"))
-            .hint("quorid source list")
-    })
+    let request = GetSourceRequest {
+        name: name.to_owned(),
+    };
+    let source = context.client.call(request).await;
+    source.map_err(|error| failure(error, name))
+}
+
+/// Gives an error about the source `name` the exit code, reason and hint of the command line.
+fn failure(error: Error, name: &str) -> CommandFailure {
+    let Error::Rejected(rejected) = &error else {
+        return error.into();
+    };
+    let has = |key: &str, value: &str| {
+        rejected
+            .metadata
+            .get(key)
+            .is_some_and(|found| found == value)
+    };
+    let message = rejected.message.clone();
+    if rejected.reason == Reason::SourceNotFound {
+        CommandFailure::not_found(Cause::NoSource, message).hint("quorid source list")
+    } else if rejected.reason == Reason::SourceExists {
+        expectation::exists("source", name)
+    } else if rejected.reason == Reason::InvalidValue && has("field", "ca") {
+        CommandFailure::input(message)
+    } else if rejected.reason == Reason::InvalidValue {
+        CommandFailure::usage(message)
+    } else if has("setting", "bind_password") {
+        CommandFailure::from(error).hint(save::PASSWORD_OPTIONS)
+    } else {
+        error.into()
+    }
 }

@@ -19,9 +19,31 @@ async fn commands_and_files_change_the_same_source_and_never_print_its_password(
 
     let modify = "source modify corp --store-passwords=false --skip-test --output json";
     let shown: Value = serde_json::from_str(&site.succeed(&words(modify))).expect("JSON");
-    assert_eq!(shown["ldap"]["store_passwords"], false);
-    assert_eq!(shown["ldap"]["bind_dn"], "cn=reader");
+    assert_eq!(shown["store_passwords"], false);
+    assert_eq!(shown["bind_dn"], "cn=reader");
     assert_eq!(shown["status"], "paused");
+    assert_eq!(shown["interval"], "15m");
+    let key = site.write_file(
+        "key.pem",
+        "-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----",
+    );
+    for (flags, reason) in [
+        ("--every 90s", "USAGE"),
+        ("--every 0m", "USAGE"),
+        ("--user-filter (cn=\"ana\")", "USAGE"),
+        (
+            &*format!("--bind= --bind-password-file {password}"),
+            "USAGE",
+        ),
+        (&*format!("--ldap-ca {key}"), "INPUT"),
+    ] {
+        let line = format!("source modify corp --skip-test {flags}");
+        assert_eq!(
+            site.refuse(&words(&line)),
+            (Some(2), reason.into()),
+            "{flags}"
+        );
+    }
     let moved = "source modify corp --url ldaps://localhost:2 --skip-test";
     assert_eq!(site.refuse(&words(moved)).0, Some(1), "needs the password");
 

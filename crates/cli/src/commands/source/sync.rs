@@ -1,13 +1,14 @@
 //! `quorid source sync`: asks the leader to sync an LDAP source, and waits for the result.
 
 use clap::Args;
-use quorid_api::proto::SyncSourceRequest;
-use serde_json::json;
+use quorid_admin::json::Json;
+use quorid_api::proto::StartSyncRequest;
 
-use super::{read, show::run_json};
+use super::failure;
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
+    flags::Flags,
     terminal::escape_lines,
 };
 
@@ -24,43 +25,37 @@ if the sync fails, and 7 if records were rejected.";
 pub(crate) struct SyncArgs {
     /// Name of the source
     name: String,
-    /// Change nothing, and print what would be done
-    #[arg(long)]
-    dry_run: bool,
-    /// Allow up to this many users to lose access beyond the deletion threshold, to regain a role,
-    /// or to regain access that another replica has revoked
-    #[arg(long, value_name = "N")]
-    approve: Option<u32>,
-    /// Let the source take over existing accounts that can already log in, and let users swap
-    /// usernames
-    #[arg(long)]
-    adopt: bool,
+    #[command(flatten)]
+    flags: Flags<StartSyncRequest>,
 }
 
 pub(super) async fn run(args: SyncArgs, context: &Context) -> CommandResult {
-    let settings = read(&args.name, context).await?.settings;
-    let name = settings.unwrap_or_default().name;
-    let request = SyncSourceRequest {
-        name: name.clone(),
-        dry_run: args.dry_run,
-        approve: args.approve.unwrap_or_default(),
-        adopt: args.adopt,
-    };
-    let request_number = context.client.request_sync(request).await?;
+    let name = &args.name;
+    let (mut request, _) = args.flags.read()?;
+    request.name.clone_from(name);
+    let is_preview = request.preview;
+    let source = context.client.call(request).await;
+    let source = source.map_err(|error| failure(error, name))?;
     context
         .out
         .note("waiting for the leader; Ctrl-C stops waiting, but not the sync");
-    let Some(run) = context.client.wait_for_sync(&name, request_number).await? else {
+    let run = match source.pending_request {
+        // The leader has already answered, unless the request was dropped.
+        0 => {
+            let runs = source.last_run.into_iter().chain(source.preview);
+            runs.max_by_key(|run| run.request)
+        }
+        number => context.client.wait_for_sync(name, number).await?,
+    };
+    let Some(run) = run.filter(|run| run.request != 0 && run.dry_run == is_preview) else {
         let why = "the result is unknown: the source was changed, removed or synced again";
         return Err(CommandFailure::check_failed(Cause::SyncFailed, why)
             .hint(format!("quorid source show {name}")));
     };
-    let mut json = run_json(&run);
-    json["name"] = json!(name);
     let texts = run.details.iter().chain([&run.summary]);
     let text = escape_lines(texts.filter(|text| !text.is_empty()));
     if context.out.is_json() || !text.is_empty() {
-        context.out.result(&json, text)?;
+        context.out.result(&Json(&run), text)?;
         context.out.flush()?;
     }
     if !run.error.is_empty() {
