@@ -185,7 +185,7 @@ class Trial:
             self.sender.add_scim(name, app.url, *options)
         for name, app in self.apps.items():
             # Without a filter for addresses, only the first run finds the outsider's other name.
-            self.sender.wait_until(name, lambda status: status["read_time"], "the first run")
+            self.sender.wait_until(name, lambda status: status["compare_time"], "the first run")
             app.failure_rate = FAILURE_RATE
 
     def change(self, step: int) -> None:
@@ -232,7 +232,9 @@ class Trial:
         """Returns the apps that have confirmed."""
         _, output = self.sender.attempt(*command, person.login, "--wait", "--timeout", "1s", "--output", "json")
         receipt, _ = json.JSONDecoder().raw_decode(output)
-        confirmed = [line["app"] for line in receipt.get("receipt", []) if line["status"] in CLOSED]
+        # `disable` nests the checklist.
+        lines = receipt.get("offboarding", receipt).get("confirmations", [])
+        confirmed = [line["app"] for line in lines if line["status"] in CLOSED]
         for name in confirmed:
             if any(address(user) == person.mail for user in self.apps[name].active_users()):
                 raise AssertionError(f"{name} has confirmed, but {person.login} is active: {self.describe(name)}")

@@ -76,7 +76,7 @@ def test(sender: Sender) -> None:
 
     sender.run("disable", "fay")
     wait_for(lambda: proxies["works"].scim.active() == {"gil", "hal"}, "the receiver that works")
-    expect("a receiver that hangs delays no other", sender.status("hangs")["last_error"], "")
+    expect("a receiver that hangs delays no other", sender.status("hangs")["last_error"], None)
     sender.wait_until("works", lambda it: it["accounts"] == 2, "its confirmation")
     code, said = sender.attempt("disable", "fay", "--wait", "--timeout", "2s")
     expect("the command fails", code, 7)
@@ -107,7 +107,7 @@ def one_refused_object(sender: Sender, proxy: Proxy) -> None:
     proxy.fault = lambda it: b"Forbidden" in it.body and it.answer(400, b'{"detail": "no such title"}')
     sender.run("modify", "gil", "--set", "title=Forbidden")
     sender.run("modify", "hal", "--set", "title=Tester")
-    status = sender.wait_until("works", lambda it: it["failed"] and not it["lag_ms"], "a failed object")
+    status = sender.wait_until("works", lambda it: it["failed"] and not it["lag"], "a failed object")
     expect("a refused object stops no other", proxy.scim.user("hal")["title"], "Tester")
     [failure] = status["failures"]
     expect("it is listed", (failure["name"], "no such title" in failure["error"]), ("gil", True))
@@ -131,7 +131,7 @@ def purged_history(sender: Sender, proxy: Proxy) -> None:
     sender.run("disable", "gil")
     status = sender.wait_until("archive", lambda it: it["state"] == "paused", "the pause after 410")
     sender.run("cluster", "settings", "--set", "history_bytes=1048576")
-    while sender.attempt("changes", "--since", str(status["cursor"]))[0] == 0:
+    while sender.attempt("changes", "--since", str(status["confirmed_revision"]))[0] == 0:
         for _ in range(100):
             sender.run("modify", "hal", "--set", f"description={time.time_ns():x>4000}")
     hook.fault = None
@@ -142,7 +142,7 @@ def purged_history(sender: Sender, proxy: Proxy) -> None:
     expect(
         "and a webhook tells of the gap",
         (hook.chain()[0]["type"], hook.chain()[0]["previous"]),
-        ("gap", status["cursor"]),
+        ("gap", status["confirmed_revision"]),
     )
     expect_in("which no receipt hides", sender.attempt("provisioning", "status", "gil")[1], "no longer in the history")
     sender.run("cluster", "settings", "--reset", "history_bytes")

@@ -77,7 +77,7 @@ def test(sender: Sender, kills: int, count: int, seed: int) -> None:
     sender.run("group", "modify", "green", "--add", "opens_app=tracker")
     sender.add_scim("tracker", app.url)
     hook.secret = sender.run("provisioning", "create", "ledger", "--webhook", hook.url, "--paused").strip()
-    since = sender.status("ledger")["cursor"]
+    since = sender.status("ledger")["confirmed_revision"]
     sender.run("provisioning", "resume", "ledger")
 
     def wait_for_changes(number: int) -> None:
@@ -95,9 +95,9 @@ def test(sender: Sender, kills: int, count: int, seed: int) -> None:
         for client in running:
             client.result()
 
-    status = sender.wait_until("tracker", lambda it: it["state"] in ("held", "current") and not it["lag_ms"], "the end")
-    if status["held"]:
-        sender.run("provisioning", "approve", "tracker", str(status["held"]))
+    status = sender.wait_until("tracker", lambda it: it["state"] in ("held", "current") and not it["lag"], "the end")
+    if status["held_deactivations"]:
+        sender.run("provisioning", "approve", "tracker", str(status["held_deactivations"]))
     sender.settle("ledger")
     made = [it["revision"] for it in sender.changes(since)]
     expect(f"{len(made)} changes were made, {kills} leaders killed", len(made) >= count, True)

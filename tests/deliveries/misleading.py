@@ -221,7 +221,7 @@ class Trial:
     def check_receipt(self, user: User) -> None:
         command = ("provisioning", "status", user.login, "--wait", "--timeout", "1s", "--output", "json")
         receipt, _ = json.JSONDecoder().raw_decode(self.sender.attempt(*command)[1])
-        for line in receipt["receipt"]:
+        for line in receipt["confirmations"]:
             app = self.apps[line["app"]]
             status = STATUSES.get(line["status"], "open")
             active = app.active_accounts(user.number)

@@ -245,7 +245,7 @@ class Quorid:
 
         def is_current() -> bool:
             status = self.status()
-            return (status["state"], status["lag_ms"], status["failed"]) == ("current", 0, 0)
+            return (status["state"], status["lag"], status["failed"]) == ("current", None, 0)
 
         try:
             wait_for(is_current, "the delivery of all changes")

@@ -90,7 +90,8 @@ def oauth(sender: Sender) -> None:
     expect("a token is kept", endpoint.forms, [{"grant_type": "client_credentials", "scope": "scim"}] * 2)
     app.token = "second-token"
     sender.run("disable", "kim", "--wait")
-    expect("and replaced when it is refused", (app.state().active, sender.status("phone")["last_error"]), (["lou"], ""))
+    last_error = sender.status("phone")["last_error"]
+    expect("and replaced when it is refused", (app.state().active, last_error), (["lou"], None))
     endpoint.login = app.token = "another"
     expect_in("a wrong secret is named", sender.attempt("provisioning", "test", "phone")[1], "invalid_client")
     sender.run("provisioning", "delete", "phone")
@@ -144,6 +145,7 @@ def header(sender: Sender) -> None:
     expect_in("a webhook carries its header", sender.run("provisioning", "test", "flows"), "accepted")
     texts = [sender.run("changes", "--since", "0"), sender.run("lookup", "flows"), str(sender.status("flows"))]
     expect("which no output has", [text for text in texts if "sesame" in text], [])
+    expect("the target says that it has one", sender.status("flows")["has_header"], True)
     for wrong in ("Host: example.org", "X-Key: one\nX-Other: two", "sesame"):
         file.write_text(wrong)
         expect(

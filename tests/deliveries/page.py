@@ -62,7 +62,8 @@ def test(sender: Sender) -> None:
     sender.settle("wiki")
     sender.run("group", "remove", "writers", "--group", "interns")
     sender.wait_until("wiki", lambda it: it["state"] == "held", "the brake")
-    expect("the brake holds twelve of thirteen", (sender.status("wiki")["held"], len(wiki.active())), (12, 14))
+    held = sender.status("wiki")["held_deactivations"]
+    expect("the brake holds twelve of thirteen", (held, len(wiki.active())), (12, 14))
     expect("a smaller number approves nothing", sender.attempt("provisioning", "approve", "wiki", "11")[0], 2)
     sender.run("disable", "intern0", "--wait")
     follow("quorid provisioning approve")

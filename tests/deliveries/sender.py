@@ -64,7 +64,7 @@ class Sender:
 
     def settle(self, app: str) -> None:
         """Waits until a receiver has all changes so far."""
-        self.wait_until(app, lambda it: it["state"] == "current" and it["lag_ms"] == 0, f"{app} is current")
+        self.wait_until(app, lambda it: it["state"] == "current" and it["lag"] is None, f"{app} is current")
 
     def attempt(self, *arguments: str) -> tuple[int, str]:
         """Runs a command that may fail. Returns its exit code, and all of its output."""

@@ -199,7 +199,7 @@ def patches(site: Site) -> None:
         ("/sources/corp", "user_filter", "(objectClass=person)", None),
         ("/sources/hr", "paused", True, False),
         ("/provisioning-targets/wiki/scim", "adopt", True, False),
-        ("/provisioning-targets/wiki/scim", "user_name", "login_name", None),
+        ("/provisioning-targets/wiki/scim", "user_name", "username", None),
         ("/email", "invitations_per_minute", 30, 0),
         ("/sso/appearance", "privacy_url", "https://corp.test/privacy", None),
     ]
@@ -215,7 +215,7 @@ def patches(site: Site) -> None:
             if field == "paused" and expected:
                 wanted["status"] = "paused"
             check(
-                f"{path}: {field} = {sent}", without(found, "lag_ms", *VERSIONS), without(wanted, "lag_ms", *VERSIONS)
+                f"{path}: {field} = {sent}", without(found, "lag", *VERSIONS), without(wanted, "lag", *VERSIONS)
             )
 
     before = api.get("/users/cy")["attributes"]
@@ -257,12 +257,12 @@ def round_trips(site: Site) -> None:
         *("/settings", "/email", "/sso/appearance", "/backups"),
     ]
     for path in paths:
-        before = without(api.get(path), "lag_ms")
+        before = without(api.get(path), "lag")
         history = api.get("/changes?limit=1")
         for what, body in [("itself", before), ("nothing", {})]:
             response = api.send("PATCH", path, body | untested(path))
             check(f"{path}: status for {what}: {response.body[:300]!r}", response.status, 200)
-            check(f"{path}: patched with {what}", without(api.get(path), "lag_ms"), before)
+            check(f"{path}: patched with {what}", without(api.get(path), "lag"), before)
         check(f"{path}: history", api.get("/changes?limit=1"), history)
 
     for collection, name in [("users", "ana"), ("service-accounts", "backup"), ("groups", "engineers")]:

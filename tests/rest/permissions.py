@@ -69,7 +69,7 @@ DOCUMENT = '[[group]]\nname = "new"\n\n[[app]]\nname = "new"\ncalls = ["billing"
 SECRET = re.compile(rf"quorid_[0-9a-f]{{16}}_[\w-]{{48}}|whsec_[\w+/]{{20}}|eyJ[\w-]+\.eyJ|{PASSWORD}")
 # What changes without a write.
 VOLATILE_ROUTE = re.compile("logins|doctor|servers|access|feed")
-VOLATILE_FIELD = re.compile(r'"(last_use_day|last_login_day|confirmed_revision|lag_ms)":[^,}]*')
+VOLATILE_FIELD = re.compile(r'"(last_use_day|last_login_day|confirmed_revision|lag)":[^,}]*')
 
 
 @dataclass(frozen=True)

@@ -156,8 +156,8 @@ def offboard(reader: Reader) -> None:
     disabled, checklist = reader.follow("offboard")
     expect("the user is disabled", (disabled, checklist["has_left"]), (True, True))
     expect("their login is revoked", reader.site.request(login["access_token"], "GET", "/oauth2/userinfo").status, 401)
-    confirmations = [(entry["app"], entry["confirmed"]) for entry in checklist["confirmations"]]
-    expect("the webhook has confirmed", confirmations, [("git", True)])
+    confirmations = [(entry["app"], entry["status"]) for entry in checklist["confirmations"]]
+    expect("the webhook has confirmed", confirmations, [("git", "confirmed")])
     expect(
         "the app without provisioning is a manual task",
         "wiki" in [task["app"] for task in checklist["manual_tasks"]],

@@ -1,4 +1,4 @@
-//! Adds and removes the provisioning targets of an app.
+//! Adds and tests the provisioning targets of an app.
 //!
 //! A *target* is a SCIM server or a webhook endpoint to which changes are sent. The API calls it a
 //! `Receiver`.
@@ -17,7 +17,7 @@ use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::provisioning::{State, check_secret, normalize_header, webhook_secret};
 use zeroize::Zeroizing;
 
-pub use self::options::ScimOptions;
+pub use self::{offboarding_calls::task_status, options::ScimOptions};
 use crate::{
     Error, Result,
     model::{
@@ -45,10 +45,10 @@ pub struct TargetSpec {
 }
 
 impl TargetSpec {
-    /// Checks the address. `what` names it in the message.
-    pub fn checked_address(&self, what: &str) -> Result<String> {
+    fn checked_address(&self) -> Result<String> {
         let address = AttributeSyntax::WebAddress.parse(&self.address);
-        let address = address.map_err(|why| Error::invalid(format!("{what}: {why}")))?;
+        let address =
+            address.map_err(|why| Error::invalid(format!("URL: {why}")).with_field("url"))?;
         Ok(address.to_string())
     }
 
@@ -88,7 +88,7 @@ impl TargetSpec {
         client: &Client,
     ) -> Result<Option<Receiver>> {
         let protocol = self.protocol;
-        let address = self.checked_address("address")?;
+        let address = self.checked_address()?;
         check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
         let header = normalize_header(header).map_err(|why| Error::invalid(why.to_string()))?;
         self.scim.attributes()?;
@@ -126,10 +126,7 @@ impl TargetSpec {
     /// The edits that store the URL and the options in the app.
     fn edits(&self, names: &Names) -> Result<Vec<AttributeEdit>> {
         let attribute = names.by_number(self.protocol.url_attribute());
-        let mut edits = vec![AttributeEdit::replace(
-            attribute,
-            [self.checked_address("url")?],
-        )];
+        let mut edits = vec![AttributeEdit::replace(attribute, [self.checked_address()?])];
         if self.protocol == Protocol::Scim {
             for (number, values) in self.scim.attributes()? {
                 edits.push(replace_or_clear(names.by_number(number), values));
@@ -183,44 +180,33 @@ impl TargetSpec {
 
     /// Tests the added target if it uses SCIM, and returns what the admin should know.
     pub async fn warnings(&self, client: &Client) -> Result<Vec<String>> {
-        let mut warnings = Vec::new();
-        let app = self.app_account();
-        if self.protocol == Protocol::Scim {
-            let findings = client
-                .examine_receiver(&app, self.protocol.as_str())
-                .await?;
-            if !findings.error.is_empty() {
-                warnings.push(format!(
-                    "the endpoint was added, but its test failed: {}",
-                    findings.error
-                ));
-            }
-            if !self.scim.adopt {
-                warnings.extend(existing_users(&findings));
-            }
+        match self.protocol {
+            Protocol::Scim => test_new_target(&self.app_account(), self.scim.adopt, client).await,
+            Protocol::Webhook => Ok(Vec::new()),
         }
-        Ok(warnings)
     }
 }
 
-/// Removes these targets from their app in one change, and returns the app's name.
-pub async fn remove(app: AccountName, targets: &[Receiver], client: &Client) -> Result<String> {
-    let edits = removal_edits(targets, client).await?;
-    let updated = client.update_account(account_update(app, edits)).await?;
-    Ok(updated.login_name)
-}
-
-async fn removal_edits(targets: &[Receiver], client: &Client) -> Result<Vec<AttributeEdit>> {
-    let names = Names::read(client, Read::Stale).await?;
-    let mut edits = Vec::new();
-    for target in targets {
-        if let Some(protocol) = Protocol::parse(&target.protocol) {
-            // A target exists as long as its app has its URL.
-            let attribute = names.by_number(protocol.url_attribute());
-            edits.push(AttributeEdit::clear(attribute));
-        }
+/// Tests a SCIM target that was just added, and returns what the admin should know.
+pub async fn test_new_target(
+    app: &AccountName,
+    adopts: bool,
+    client: &Client,
+) -> Result<Vec<String>> {
+    let findings = client
+        .examine_receiver(app, Protocol::Scim.as_str())
+        .await?;
+    let mut warnings = Vec::new();
+    if !findings.error.is_empty() {
+        warnings.push(format!(
+            "the endpoint was added, but its test failed: {}",
+            findings.error
+        ));
     }
-    Ok(edits)
+    if !adopts {
+        warnings.extend(existing_users(&findings));
+    }
+    Ok(warnings)
 }
 
 /// Whether a target keeps its SCIM token or its header with this URL and this token URL, which is

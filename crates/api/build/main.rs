@@ -20,12 +20,8 @@ const PRINTED: &[&str] = &[
     "BackupPlace",
     "BackupSettings",
     "Check",
-    "Confirmation",
     "EndChange",
-    "FailedDelivery",
-    "LackingFeature",
     "MailSettings",
-    "Receiver",
     "Session",
     "SsoSigningKey",
     "StoredBackup",
@@ -37,15 +33,6 @@ const PRINTED: &[&str] = &[
 const EXCEPTIONS: &[(&str, &str)] = &[
     ("AccessHolder.account_kind", "skip"),
     ("AttributeDefinition.kinds", r#"rename = "of""#),
-    ("Confirmation.pending", "skip"),
-    ("LackingFeature.fallback", "skip"),
-    ("Receiver.etag", "skip"),
-    ("Receiver.options", "skip"),
-    ("Receiver.secret_fingerprint", "skip"),
-    (
-        "Receiver.header_fingerprint",
-        r#"rename = "has_header", serialize_with = "crate::json::is_set""#,
-    ),
 ];
 
 #[expect(clippy::print_stdout, reason = "Cargo reads instructions from it")]
@@ -97,7 +84,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         builder = builder.field_attribute(format!(".quorid.v1.{field}"), attribute);
     }
     builder
-        .message_attribute(".quorid.v1.LackingFeature", json("serde(transparent)"))
         .message_attribute(".quorid.v1.AccessPath", json("serde(transparent)"))
         .bytes(".quorid.v1.BackupRows")
         // The protobuf messages in this list contain secrets, so they get no `Debug`

@@ -13,8 +13,3 @@ pub(crate) fn time<S: Serializer>(
         None => serializer.serialize_str(""),
     }
 }
-
-/// Writes only whether the text is non-empty.
-pub(crate) fn is_set<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_bool(!text.is_empty())
-}

@@ -253,7 +253,7 @@ def check_comparison(sender: Sender, rows: list[Row]) -> None:
 def is_current(status: Json) -> bool:
     reason = REFUSALS.get(status["app"])
     is_expected = [reason is not None and reason in failure["error"] for failure in status["failures"]]
-    return status["state"] == "current" and not status["lag_ms"] and is_expected == [True] * bool(reason)
+    return status["state"] == "current" and not status["lag"] and is_expected == [True] * bool(reason)
 
 
 def check_step(rows: list[Row], step: Step, arrived: Callable[[Row, State], bool]) -> None:

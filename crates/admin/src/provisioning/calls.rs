@@ -19,6 +19,7 @@ use quorid_service::{
 };
 use zeroize::Zeroizing;
 
+use super::options::standard_user_name;
 use crate::{
     call::{Call, CallResult},
     convert,
@@ -117,9 +118,11 @@ impl Call<'_> {
                 existing: findings.namesakes,
                 read_all: findings.is_complete,
                 advice: findings.advice,
+                protocol: request.protocol,
             },
             Err(error) => TestReceiverResponse {
                 error: error.to_string(),
+                protocol: request.protocol,
                 ..TestReceiverResponse::default()
             },
         };
@@ -151,6 +154,7 @@ impl Call<'_> {
             action: action.to_owned(),
             name,
             detail,
+            protocol: request.protocol.clone(),
         };
         Ok(preview.map(|preview| PreviewDeliveriesResponse {
             deliveries: preview.intentions.into_iter().map(planned).collect(),
@@ -184,6 +188,10 @@ fn target(status: Status) -> proto::Receiver {
         state: status.state.as_str().to_owned(),
         cursor: status.progress.cursor.0,
         lag_ms: status.lag_ms,
+        lag: (status.lag_ms > 0).then(|| prost_types::Duration {
+            seconds: status.lag_ms.div_ceil(1_000).cast_signed(),
+            nanos: 0,
+        }),
         last_error_time: (!status.progress.error.is_empty())
             .then(|| timestamp(status.progress.error_time)),
         last_error: status.progress.error,
@@ -195,6 +203,7 @@ fn target(status: Status) -> proto::Receiver {
         held_creations: status.progress.pending_creations,
         existing: status.namesakes,
         lacks: missing_features(status.lacks),
+        has_header: status.has_header,
         header_fingerprint: status.header_fingerprint,
     }
 }
@@ -205,7 +214,7 @@ fn options(app: &DirectoryObject) -> proto::TargetOptions {
     proto::TargetOptions {
         adopt: app.is_set(SCIM_ADOPTS),
         delete: app.is_set(SCIM_DELETES),
-        user_name: text(SCIM_USER_NAME),
+        user_name: standard_user_name(app.text(SCIM_USER_NAME)).to_owned(),
         unused_features: list(SCIM_LACKS),
         brake_creation: app.is_set(SCIM_BRAKES_CREATION),
         token_address: text(SCIM_TOKEN_ADDRESS),

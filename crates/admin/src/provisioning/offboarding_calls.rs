@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorid_api::proto::{
     self, CheckOffboardingRequest, GetOffboardingRequest, GetReceiptRequest,
-    ListOffboardingsRequest, ListOffboardingsResponse, TickOffRequest,
+    ListOffboardingsRequest, ListOffboardingsResponse, TickOffRequest, confirmation::Status,
 };
 use quorid_service::provisioning::{Answer, Confirmation, DeprovisioningStatus};
 
@@ -121,7 +121,7 @@ fn receipt(receipt: DeprovisioningStatus) -> proto::Receipt {
 }
 
 fn confirmation(confirmation: Confirmation) -> proto::Confirmation {
-    proto::Confirmation {
+    let mut task = proto::Confirmation {
         protocol: confirmation
             .protocol
             .map(|protocol| protocol.to_string())
@@ -141,5 +141,29 @@ fn confirmation(confirmation: Confirmation) -> proto::Confirmation {
         tick_time: confirmation.tick.as_ref().map(|tick| timestamp(tick.time)),
         ticked_by: confirmation.tick.map(|tick| tick.by).unwrap_or_default(),
         app: confirmation.app,
+        ..proto::Confirmation::default()
+    };
+    task.set_status(task_status(&task));
+    task
+}
+
+/// Derives the status of a task from its other fields, which servers of the previous release also
+/// send.
+#[must_use]
+pub fn task_status(task: &proto::Confirmation) -> Status {
+    // If no account was found but the user had access to the app, `reason` says what to do, and the
+    // app counts as a manual step.
+    if task.no_account_found && task.reason.is_empty() {
+        Status::NoAccountFound
+    } else if task.confirmed {
+        Status::Confirmed
+    } else if !task.ticked_by.is_empty() {
+        Status::MarkedDone
+    } else if task.no_account_found || task.protocol.is_empty() {
+        Status::ManualStep
+    } else if task.pending {
+        Status::Pending
+    } else {
+        Status::NotConfirmed
     }
 }

@@ -1,6 +1,5 @@
-//! The options of a SCIM target, shared by the CLI, files and the console.
+//! The options of a SCIM target, shared by the API, files and the console.
 
-use clap::{Args, builder::PossibleValuesParser};
 use quorid_directory::{
     AttributeNumber, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS,
     SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, Schema,
@@ -10,41 +9,31 @@ use quorid_presets::SCIM_PRESETS;
 
 use crate::{Error, Result, model::names::builtin_row};
 
-/// Options of a SCIM receiver. Each is an attribute of its app.
-#[derive(Args, Debug, Default, PartialEq, Eq)]
-#[group(id = "scim_options", conflicts_with = "webhook")]
+/// Values of `user_name`: each in the manual's words, and as it is stored.
+const USER_NAMES: [(&str, &str); 2] = [("username", "login_name"), ("email", "mail")];
+
+/// Options of a SCIM target. Each is an attribute of its app.
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct ScimOptions {
-    /// Use the userName format and request types that this app expects; implies --limit-creations
-    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(SCIM_PRESETS.map(|preset| preset.name)))]
+    /// A known app, whose `userName` format and request types are used. Implies `brake_creation`.
     pub preset: Option<String>,
-    /// Take over the active users and groups that already exist in the app, if their names match
-    #[arg(long)]
+    /// Whether the app's active users and groups are taken over if their names match.
     pub adopt: bool,
-    /// Delete users and groups from the app once they can no longer be restored in Quorid
-    #[arg(long)]
+    /// Whether users and groups are deleted from the app once they can no longer be restored.
     pub delete: bool,
-    /// Attribute to send as userName [default: mail if the app has subject=mail, otherwise
-    /// login_name]
-    #[arg(long, value_name = "ATTRIBUTE", value_parser = ["login_name", "mail"])]
+    /// Attribute to send as `userName`.
     pub user_name: Option<String>,
-    /// Send only users, not groups
-    #[arg(long)]
+    /// Whether only users are sent.
     pub no_groups: bool,
-    /// Never use this SCIM feature, such as patch or member_filter; may be repeated
-    #[arg(long = "unsupported", value_name = "FEATURE")]
+    /// SCIM features that are never used.
     pub lacks: Vec<String>,
-    /// Also require approval before creating many users at once, using the same threshold as for
-    /// deactivations
-    #[arg(long = "limit-creations")]
+    /// Whether creating many users at once needs approval too.
     pub brake_creation: bool,
-    /// Get access tokens from this OAuth token URL; the secret is then the client secret
-    #[arg(long = "token-url", value_name = "URL")]
+    /// OAuth token URL. The secret is then the client secret.
     pub token_address: Option<String>,
-    /// OAuth client ID for --token-url
-    #[arg(long, value_name = "ID")]
+    /// Client ID at the token URL.
     pub client_id: Option<String>,
-    /// Scope of the access tokens; may be repeated
-    #[arg(long, value_name = "NAME")]
+    /// Scopes of the access tokens.
     pub scope: Vec<String>,
 }
 
@@ -70,9 +59,9 @@ impl ScimOptions {
         let user_name = self
             .user_name
             .as_deref()
+            .map(stored_user_name)
             .or(needs_email.then(|| UserName::Mail.into()));
-        // The SCIM features that are never used: those that the preset, `--no-groups` or
-        // `--unsupported` rules out.
+        // The SCIM features that are never used: those of the preset, `no_groups` and `lacks`.
         let lacks = preset
             .into_iter()
             .flat_map(|preset| preset.lacks.iter().copied());
@@ -93,6 +82,16 @@ impl ScimOptions {
     }
 }
 
+fn stored_user_name(name: &str) -> &str {
+    let found = USER_NAMES.iter().find(|(standard, _)| *standard == name);
+    found.map_or(name, |&(_, stored)| stored)
+}
+
+pub(super) fn standard_user_name(name: &str) -> &str {
+    let found = USER_NAMES.iter().find(|(_, stored)| *stored == name);
+    found.map_or(name, |&(standard, _)| standard)
+}
+
 /// Parses the values of an attribute. Returns it with their normal forms, sorted and distinct.
 fn attribute<'a>(
     number: AttributeNumber,
@@ -110,4 +109,22 @@ fn attribute<'a>(
     values.sort();
     values.dedup();
     Ok((number, values))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_api::proto::CreateTargetRequest;
+
+    use super::*;
+    use crate::json::shape::Object;
+
+    #[test]
+    fn the_api_offers_every_preset() {
+        let request = Object::for_message::<CreateTargetRequest>();
+        let ui = request.field("preset").and_then(|field| field.ui.clone());
+        assert_eq!(
+            ui.expect("a flag").choice,
+            SCIM_PRESETS.map(|preset| preset.name)
+        );
+    }
 }

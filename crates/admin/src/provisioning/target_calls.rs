@@ -1,7 +1,7 @@
 //! gRPC service `quorid.v1.Deliveries`: a provisioning target as a resource.
 
 use quorid_api::{
-    AccountName, Read, Reason, Receiver, UpdateAccount,
+    AccountName, AttributeEdit, Read, Reason, Receiver, UpdateAccount,
     proto::{self, TargetWithSecret, UpdateTargetRequest, control_receiver_request::Control},
 };
 use quorid_directory::provisioning::Protocol;
@@ -12,10 +12,7 @@ use quorid_service::{
 };
 use zeroize::Zeroizing;
 
-use super::{
-    ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, keeps_credential,
-    removal_edits,
-};
+use super::{ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, keeps_credential};
 use crate::{
     Error, ErrorKind,
     call::{Call, CallResult},
@@ -105,7 +102,8 @@ impl Call<'_> {
         let sets_header = spec.protocol == Protocol::Webhook
             && mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "header"));
         // Validate the credentials now, so that a rejected request changes nothing.
-        normalize_header(&merged.header)?;
+        normalize_header(&merged.header)
+            .map_err(|why| CallError::invalid_setting("header", why))?;
         if !secret.is_empty() {
             check_secret(spec.protocol, &secret)
                 .map_err(|why| CallError::invalid_setting("secret", why))?;
@@ -146,7 +144,10 @@ impl Call<'_> {
         let target = self.target(&request.app, &request.protocol).await?.value;
         let app = AccountName::meant_by(&target.app);
         let client = self.client();
-        let edits = removal_edits(&[target], &client).await?;
+        let names = Names::read(&client, Read::Stale).await?;
+        // A target exists as long as its app has its URL.
+        let url = names.by_number(protocol(&target.protocol)?.url_attribute());
+        let edits = vec![AttributeEdit::clear(url)];
         let update = UpdateAccount {
             etag: Some(request.etag).filter(|etag| !etag.is_empty()),
             request_id: call.last_command().map(|id| id.uuid()),
@@ -161,7 +162,11 @@ impl Call<'_> {
         self,
         request: proto::SetTargetSecretRequest,
     ) -> CallResult<TargetWithSecret> {
-        let secret = Secret::new(protocol(&request.protocol)?, request.secret);
+        let protocol = protocol(&request.protocol)?;
+        let secret = Secret::new(protocol, request.secret);
+        self.target(&request.app, &request.protocol).await?;
+        check_secret(protocol, &secret.text)
+            .map_err(|why| CallError::invalid_setting("secret", why))?;
         let control = Control::Secret(secret.text.to_string());
         self.control(
             request.app.clone(),

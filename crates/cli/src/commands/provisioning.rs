@@ -9,8 +9,11 @@ mod show;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_admin::provisioning::{self, describe_findings};
-use quorid_api::{AccountName, Receiver, proto::control_receiver_request::Control};
+use quorid_admin::{json::Json, provisioning::describe_findings};
+use quorid_api::{
+    AccountName, Receiver,
+    proto::{DeleteTargetRequest, control_receiver_request::Control},
+};
 use quorid_directory::provisioning::Protocol;
 
 pub(crate) use self::receipt::Checklist;
@@ -249,7 +252,7 @@ async fn control(selection: Selection, control: Control, context: &Context) -> C
     let app = selection.app.name();
     for target in selection.targets(context).await? {
         let changed = client.control_receiver(&app, &target.protocol, control.clone());
-        show::summary(changed.await?, context)?;
+        show::summary(&changed.await?, context)?;
     }
     Ok(())
 }
@@ -285,20 +288,21 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
         for finding in describe_findings(&findings) {
             lines.push(format!("  {finding}"));
         }
-        let json = serde_json::json!({
-            "app": app,
-            "protocol": protocol,
-            "accepted": true,
-            "lacks": findings.lacks.iter().map(|feature| &feature.name).collect::<Vec<_>>(),
-            "existing": findings.existing,
-        });
-        context.show(&json, escape_lines(&lines))?;
+        context.show(&Json(&findings), escape_lines(&lines))?;
     }
     Ok(())
 }
 
 async fn remove(selection: Selection, context: &Context) -> CommandResult {
-    let targets = selection.targets(context).await?;
-    let app = provisioning::remove(selection.app.name(), &targets, &context.client).await?;
+    let mut app = String::new();
+    for target in selection.targets(context).await? {
+        let request = DeleteTargetRequest {
+            app: selection.app.name().to_string(),
+            protocol: target.protocol,
+            ..DeleteTargetRequest::default()
+        };
+        context.client.call(request).await?;
+        app = target.app;
+    }
     context.report("removed", &app, format!("stopped provisioning to {app}"))
 }

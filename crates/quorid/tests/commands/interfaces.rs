@@ -259,6 +259,20 @@ async fn options_files_and_forms_make_the_same_scim_target() {
     let endpoint = format!("{url}/token");
 
     let secret = by_options.file("secret").display().to_string();
+    for flags in [
+        format!("--scim {url}"),
+        format!("--scim nowhere --secret-file {secret}"),
+        format!("--scim {url} --secret-file {secret} --user-name title"),
+        format!("--webhook {url} --secret-file {secret}"),
+        format!("--webhook {url} --adopt"),
+    ] {
+        let line = format!("provisioning create notes {flags}");
+        assert_eq!(
+            by_options.refuse(&words(&line)),
+            (Some(2), "USAGE".into()),
+            "{flags}"
+        );
+    }
     by_options.succeed(&words(&format!(
         "provisioning create notes --scim {url} --secret-file {secret} --preset nextcloud --user-name mail --adopt \
          --token-url {endpoint} --client-id quorid --scope read --scope write"
@@ -288,6 +302,8 @@ async fn options_files_and_forms_make_the_same_scim_target() {
     ];
     browser.press(at, &form, "Add", &fields).await;
 
+    let shown = by_options.succeed(&words("provisioning show notes --output json"));
+    assert!(shown.contains(r#""user_name":"email""#), "{shown}");
     let exported = by_options.portable_export();
     for line in [
         r#"user_name = "mail""#,

@@ -98,7 +98,7 @@ async fn a_rule_has_a_dry_run_and_a_threshold_and_its_members_reach_an_app() {
     assert!(directory.succeed(&["history", "p0"]).contains("left group"));
 
     run("group modify sales --set member_rule=floor=3");
-    wait_for_wiki(&directory, "held", 12).await;
+    wait_for_wiki(&directory, "held_deactivations", 12).await;
     run("modify p0 --set floor=3");
     assert_eq!(run("group rule sales floor=3")["joining"], json!([]));
     assert_eq!(run("group rule sales --clear")["staying"], 1);

@@ -26,9 +26,14 @@ fn exit_code(directory: &CliTestCluster, command: &str) -> Option<i32> {
 
 /// Each line's app, and who has marked it as done.
 fn by_hand(receipt: &Value) -> Vec<(&str, &str)> {
-    let lines = receipt["by_hand"].as_array().expect("a list").iter();
+    let lines = receipt["manual_tasks"].as_array().expect("a list").iter();
     lines
-        .map(|line| (text(line, "app"), text(line, "ticked_by")))
+        .map(|line| {
+            (
+                text(line, "app"),
+                line["done_by"].as_str().unwrap_or_default(),
+            )
+        })
         .collect()
 }
 
@@ -78,16 +83,16 @@ async fn apps_without_a_target_stay_on_the_receipt_until_they_are_marked_done() 
     );
 
     run(&directory, "group remove staff ana");
-    let receipt = run(&directory, "disable ana --wait");
+    let receipt = run(&directory, "disable ana --wait")["offboarding"].take();
     run(
         &directory,
         &format!("app create later --everybody --redirect-uri {CALLBACK}"),
     );
 
     assert_eq!(by_hand(&receipt), [("forum", ""), ("gitea", "")]);
-    assert_eq!(receipt["by_hand"][0]["status"], "manual_step");
+    assert_eq!(receipt["manual_tasks"][0]["status"], "manual_step");
     assert!(
-        text(&receipt["by_hand"][1], "reason").contains("has logged in there"),
+        text(&receipt["manual_tasks"][1], "reason").contains("has logged in there"),
         "{receipt}"
     );
     assert_eq!(
@@ -110,7 +115,7 @@ async fn apps_without_a_target_stay_on_the_receipt_until_they_are_marked_done() 
     run(&directory, "delete ana");
     let receipt = run(&directory, "provisioning status ana");
     assert_eq!(by_hand(&receipt), [("forum", "mona"), ("gitea", "")]);
-    assert_eq!(receipt["by_hand"][0]["status"], "marked_done");
+    assert_eq!(receipt["manual_tasks"][0]["status"], "marked_done");
     let page = console
         .open(at, &format!("/console/accounts/{id}/receipt"))
         .await;

@@ -40,6 +40,8 @@ pub struct Status {
     pub secret_fingerprint: String,
     /// Fingerprint of its header; empty for none. Only [`Deliveries::list`] sets it.
     pub header_fingerprint: String,
+    /// Whether webhooks are sent with an authentication header.
+    pub has_header: bool,
     /// The features that the target does not support, as configured by the admin or as detected.
     pub lacks: Features,
     /// Number of local users who have an active account at the target that Quorid does not manage.
@@ -247,6 +249,7 @@ impl TargetView {
             address: self.app.text(target.id.protocol.url_attribute()).to_owned(),
             secret_fingerprint: String::new(),
             header_fingerprint: String::new(),
+            has_header: !target.header.is_empty(),
             lacks: Options::for_app(&self.app)
                 .missing_features
                 .union(progress.missing_features),

@@ -3,16 +3,22 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use quorid_admin::provisioning::{ScimOptions, TargetSpec, generate_webhook_secret};
-use quorid_api::{Receiver, proto::control_receiver_request::Control};
-use quorid_directory::provisioning::Protocol;
-use quorid_service::provisioning::{check_secret, normalize_header};
-use serde_json::json;
+use prost_types::FieldMask;
+use quorid_admin::{
+    json::Json,
+    provisioning::{generate_webhook_secret, test_new_target},
+};
+use quorid_api::{
+    Error, Reason, Receiver,
+    proto::{CreateTargetRequest, SetTargetSecretRequest, TargetWithSecret, UpdateTargetRequest},
+};
+use quorid_directory::provisioning::{Feature, Protocol};
 
 use super::{AppArgs, Selection, show};
 use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult},
+    flags::Flags,
     password,
     terminal::escape,
 };
@@ -23,24 +29,17 @@ pub(crate) struct AddArgs {
     #[command(flatten)]
     app: AppArgs,
     /// Base URL of the app's SCIM server, without /Users
-    #[arg(long, value_name = "URL", requires = "secret_file")]
+    #[arg(long, value_name = "URL")]
     scim: Option<String>,
     /// Webhook URL that receives every change. If the app does not exist, a service account is
     /// created for the webhook
     #[arg(long, value_name = "URL")]
     webhook: Option<String>,
-    /// File with the app's SCIM token or client secret, or with a webhook secret. If omitted, a
-    /// webhook secret is generated
-    #[arg(long, value_name = "FILE")]
-    secret_file: Option<PathBuf>,
-    /// File with the webhook's authentication header, as `Name: value`
-    #[arg(long, value_name = "FILE", conflicts_with = "scim")]
-    header_file: Option<PathBuf>,
+    /// Send only users, not groups
+    #[arg(long, conflicts_with = "webhook")]
+    no_groups: bool,
     #[command(flatten)]
-    options: ScimOptions,
-    /// Send nothing until you run `quorid provisioning resume`
-    #[arg(long)]
-    paused: bool,
+    flags: Flags<CreateTargetRequest>,
 }
 
 #[derive(Args, Debug)]
@@ -64,95 +63,125 @@ pub(crate) struct HeaderArgs {
     remove: bool,
 }
 
-/// A target's secret, from a file or generated.
-struct Secret {
-    text: String,
-    is_generated: bool,
-}
-
-impl Secret {
-    fn read(protocol: Protocol, file: Option<&Path>) -> CommandResult<Self> {
-        let text = match (file, protocol) {
-            (Some(file), _) => password::from_file(file)?.reveal().to_owned(),
-            (None, Protocol::Scim) => {
-                return Err(CommandFailure::usage("the app's SCIM token is missing")
-                    .hint("--secret-file FILE"));
-            }
-            (None, Protocol::Webhook) => generate_webhook_secret().to_string(),
-        };
-        check_secret(protocol, &text).map_err(|why| CommandFailure::usage(why.to_string()))?;
-        Ok(Self {
-            text,
-            is_generated: file.is_none(),
-        })
-    }
-
-    /// Prints the secret if it was generated, and otherwise the updated target.
-    fn show(self, target: Receiver, context: &Context) -> CommandResult {
-        if !self.is_generated {
-            return show::summary(target, context);
-        }
-        let Receiver { app, protocol, .. } = &target;
-        context.out.note(&format!(
-            "configure {} to verify webhooks with this secret, which is shown only once:",
-            escape(app)
-        ));
-        let json = json!({"app": app, "protocol": protocol, "secret": self.text});
-        context.show(&json, self.text)
-    }
-}
-
 pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
-    let (protocol, address) = match (args.scim, args.webhook) {
-        (Some(address), _) => (Protocol::Scim, address),
-        (None, address) => (Protocol::Webhook, address.unwrap_or_default()),
+    let (mut request, _) = args.flags.read()?;
+    let protocol = if args.scim.is_some() {
+        Protocol::Scim
+    } else {
+        Protocol::Webhook
     };
-    let spec = TargetSpec {
-        app: args.app.app,
-        protocol,
-        address,
-        scim: args.options,
-        paused: args.paused,
-    };
-    spec.checked_address(&format!("--{protocol}"))?;
-    let secret = Secret::read(protocol, args.secret_file.as_deref())?;
-    let header = read_header(args.header_file.as_deref())?;
-    let target = spec.add(&secret.text, &header, &context.client).await?;
-    secret.show(target, context)?;
-    context.out.warn_all(spec.warnings(&context.client).await?);
+    let generated = complete_secret(protocol.as_str(), &mut request.secret)?;
+    let target = request.target.get_or_insert_default();
+    target.app.clone_from(&args.app.app);
+    target.protocol = protocol.to_string();
+    target.address = args.scim.or(args.webhook).unwrap_or_default();
+    let options = target.options.get_or_insert_default();
+    if args.no_groups {
+        options
+            .unused_features
+            .push(Feature::Groups.as_str().to_owned());
+    }
+    let adopts = options.adopt;
+    let added = context.client.call(request).await.map_err(failure)?;
+    report(added, generated, context)?;
+    if protocol == Protocol::Scim {
+        let warnings = test_new_target(&args.app.name(), adopts, &context.client).await?;
+        context.out.warn_all(warnings);
+    }
     Ok(())
 }
 
 pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> CommandResult {
     let targets = args.selection.targets(context).await?;
-    let protocol = match targets.as_slice() {
-        [target] => Protocol::parse(&target.protocol),
-        _ => None,
+    let [target] = targets.as_slice() else {
+        return Err(
+            CommandFailure::usage("the app has both a SCIM target and a webhook")
+                .hint("--protocol scim, or --protocol webhook"),
+        );
     };
-    let protocol = protocol.ok_or_else(|| {
-        CommandFailure::usage("the app has both a SCIM target and a webhook")
-            .hint("--protocol scim, or --protocol webhook")
-    })?;
-    let secret = Secret::read(protocol, args.secret_file.as_deref())?;
-    let app = args.selection.app.name();
-    let control = Control::Secret(secret.text.clone());
-    let target = context
-        .client
-        .control_receiver(&app, protocol.as_str(), control);
-    secret.show(target.await?, context)
+    let mut request = SetTargetSecretRequest {
+        app: args.selection.app.name().to_string(),
+        protocol: target.protocol.clone(),
+        secret: read_secret(args.secret_file.as_deref())?,
+        ..SetTargetSecretRequest::default()
+    };
+    let generated = complete_secret(&request.protocol, &mut request.secret)?;
+    let changed = context.client.call(request).await.map_err(failure)?;
+    report(changed, generated, context)
 }
 
 pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> CommandResult {
-    let header = read_header(args.header_file.as_deref())?;
+    let header = read_secret(args.header_file.as_deref())?;
     let selection = args.app.into_selection(Protocol::Webhook);
-    super::control(selection, Control::Header(header), context).await
+    let stored = selection.targets(context).await?.remove(0);
+    let request = UpdateTargetRequest {
+        target: Some(Receiver {
+            app: stored.app,
+            protocol: stored.protocol,
+            ..Receiver::default()
+        }),
+        header,
+        update_mask: Some(FieldMask {
+            paths: vec!["header".to_owned()],
+        }),
+        ..UpdateTargetRequest::default()
+    };
+    let changed = context.client.call(request).await.map_err(failure)?;
+    show::summary(&changed, context)
 }
 
-/// Without a file, the header is empty.
-fn read_header(file: Option<&Path>) -> CommandResult<String> {
-    let header = password::from_optional_file(file)?;
-    let header = normalize_header(header.as_ref().map_or("", |header| header.reveal()));
-    Ok(header
-        .map_err(|why| CommandFailure::usage(why.to_string()))?
-        .to_string())
+/// Reads a secret or a header; empty without a file.
+fn read_secret(file: Option<&Path>) -> CommandResult<String> {
+    let secret = password::from_optional_file(file)?;
+    Ok(secret.map_or_else(String::new, |secret| secret.reveal().to_owned()))
+}
+
+/// Generates a missing webhook secret, and returns a copy. The server could do that, but would not
+/// reveal the secret to a retry.
+fn complete_secret(protocol: &str, secret: &mut String) -> CommandResult<Option<String>> {
+    if !secret.is_empty() {
+        return Ok(None);
+    }
+    if protocol == Protocol::Scim.as_str() {
+        let failure = CommandFailure::usage("the app's SCIM token is missing");
+        return Err(failure.hint("--secret-file FILE"));
+    }
+    secret.push_str(&generate_webhook_secret());
+    Ok(Some(secret.clone()))
+}
+
+/// Prints the secret if it was generated, and otherwise the target.
+fn report(
+    mut saved: TargetWithSecret,
+    generated: Option<String>,
+    context: &Context,
+) -> CommandResult {
+    let target = saved.target.clone().unwrap_or_default();
+    let Some(secret) = generated else {
+        return show::summary(&target, context);
+    };
+    saved.secret.clone_from(&secret);
+    context.out.note(&format!(
+        "configure {} to verify webhooks with this secret, which is shown only once:",
+        escape(&target.app)
+    ));
+    context.show(&Json(&saved), secret)
+}
+
+/// Reports a rejected flag as wrong usage. An error with an `attribute` comes from the rules of the
+/// directory instead.
+fn failure(error: Error) -> CommandFailure {
+    let Error::Rejected(rejected) = &error else {
+        return error.into();
+    };
+    let setting = rejected.metadata.get("setting").map_or("", String::as_str);
+    let is_invalid_value =
+        rejected.reason == Reason::InvalidValue && !rejected.metadata.contains_key("attribute");
+    if rejected.reason == Reason::TargetExists {
+        CommandFailure::usage(&rejected.message).hint("quorid provisioning list")
+    } else if is_invalid_value || ["secret", "header", "protocol"].contains(&setting) {
+        CommandFailure::usage(&rejected.message)
+    } else {
+        error.into()
+    }
 }

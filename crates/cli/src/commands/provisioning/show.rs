@@ -3,9 +3,8 @@
 use std::{collections::BTreeMap, pin::pin};
 
 use futures_util::TryStreamExt as _;
+use quorid_admin::json::Json;
 use quorid_api::Receiver;
-use quorid_lab::table::TextColumn;
-use serde_json::json;
 
 use super::{AppArgs, Selection};
 use crate::shared::{
@@ -23,8 +22,8 @@ fn describe(target: &Receiver) -> String {
     let state = format!("{}: {}", target.state, target.explanation);
     rows.push("state", &state);
     let lag_s = target.lag_ms / 1_000;
-    let cursor = format!("revision {}, lag {lag_s} s", target.cursor);
-    rows.push("cursor", &cursor);
+    let confirmed = format!("revision {}, lag {lag_s} s", target.cursor);
+    rows.push("confirmed", &confirmed);
     let last_error = with_remark(&target.last_error, &time(target.last_error_time));
     rows.push_if(!target.last_error.is_empty(), "last error", &last_error);
     let accounts = format!(
@@ -45,8 +44,8 @@ fn describe(target: &Receiver) -> String {
         );
     }
     let unsupported: Vec<_> = target.lacks.iter().map(|feature| &*feature.name).collect();
-    rows.push("lacks", &unsupported.join(", "));
-    rows.push_if(!target.header_fingerprint.is_empty(), "header", "is set");
+    rows.push("unsupported", &unsupported.join(", "));
+    rows.push_if(target.has_header, "header", "is set");
     // Deactivations (`held`) and creations that await an admin's approval.
     let total = target.held + target.held_creations;
     if total > 0 {
@@ -68,30 +67,23 @@ fn describe(target: &Receiver) -> String {
 }
 
 /// Prints a target after a change.
-pub(super) fn summary(target: Receiver, context: &Context) -> CommandResult {
+pub(super) fn summary(target: &Receiver, context: &Context) -> CommandResult {
     let text = format!(
         "{} ({}): {}",
         target.app, target.protocol, target.explanation
     );
-    context.show(&target, escape(&text).into_owned())
+    context.show(&Json(target), escape(&text).into_owned())
 }
 
 pub(super) async fn list(_: NoArgs, context: &Context) -> CommandResult {
     let targets = context.client.receivers(None).await?;
-    let columns: &[TextColumn<Receiver>] = &[
-        ("app", |row| row.app.clone()),
-        ("protocol", |row| row.protocol.clone()),
-        ("state", |row| row.state.clone()),
-        ("lag", |row| format!("{} s", row.lag_ms / 1_000)),
-        ("failed", |row| row.failed.to_string()),
-        ("details", |row| row.explanation.clone()),
-    ];
-    context.out.rows(&targets, columns)
+    let keys = ["app", "protocol", "state", "lag", "failed", "explanation"];
+    context.out.messages(&targets, &keys)
 }
 
 pub(super) async fn show(selection: Selection, context: &Context) -> CommandResult {
     for target in selection.targets(context).await? {
-        context.show(&target, describe(&target))?;
+        context.show(&Json(&target), describe(&target))?;
     }
     Ok(())
 }
@@ -102,14 +94,8 @@ pub(super) async fn plan(selection: Selection, context: &Context) -> CommandResu
         let app = selection.app.name();
         let mut planned = pin!(context.client.planned_deliveries(&app, &protocol));
         while let Some(step) = planned.try_next().await? {
-            let json = json!({
-                "protocol": protocol,
-                "action": step.action,
-                "name": step.name,
-                "detail": step.detail,
-            });
             let text = format!("{} {}", step.action, with_remark(&step.name, &step.detail));
-            context.out.result(&json, escape(&text))?;
+            context.out.result(&Json(&step), escape(&text))?;
             *counts.entry(step.action).or_default() += 1;
         }
     }
@@ -132,8 +118,7 @@ pub(super) async fn existing(args: AppArgs, context: &Context) -> CommandResult 
     let mut existing = pin!(context.client.existing_users(&args.name()));
     while let Some(user) = existing.try_next().await? {
         let text = with_remark(&user.name, &format!("remote ID {}", user.detail));
-        let json = json!({"login_name": user.name, "remote_id": user.detail});
-        context.out.result(&json, escape(&text))?;
+        context.out.result(&Json(&user), escape(&text))?;
     }
     Ok(())
 }

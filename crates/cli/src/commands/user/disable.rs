@@ -75,7 +75,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
         // disabled.
         let was_just_disabled = account.etag == Revision(revision).etag();
         let id = AccountName::meant_by(&account.id);
-        let checklist = Checklist::wait(&id, &account.login_name, was_just_disabled, context).await;
+        let checklist = Checklist::wait(&id, was_just_disabled, context).await;
         checklist.map_err(|failure| failure.after(&format!("{username} is disabled")))
     };
     if context.out.is_json() {
@@ -89,8 +89,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
             return context.out.json(&json);
         }
         let checklist = wait_for_apps().await?;
-        json["receipt"] = json!(checklist.receipt);
-        json["by_hand"] = json!(checklist.by_hand);
+        json["offboarding"] = quorid_admin::json::to_value(&checklist.0);
         context.out.json(&json)?;
         return checklist.check();
     }
@@ -113,7 +112,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     }
     context.out.flush()?;
     let checklist = wait_for_apps().await?;
-    context.out.line(checklist.to_text())?;
+    context.out.line(checklist.to_text(&account.login_name))?;
     checklist.check()
 }
 

@@ -339,7 +339,7 @@ impl Recorder {
             "enable leo",
             "group remove pilots --group floor",
         ]);
-        wait_for_wiki(&self.directory, |shown| shown["held"] == 14).await;
+        wait_for_wiki(&self.directory, |shown| shown["held_deactivations"] == 14).await;
         let added = self.note(&format!(
             "provisioning create audit --webhook {} --paused",
             receiver.url
