@@ -2,7 +2,7 @@
 
 use std::{
     ffi::{OsStr, OsString},
-    fmt,
+    fmt, fs,
     marker::PhantomData,
     path::Path,
 };
@@ -12,6 +12,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, Resettable, Str},
     value_parser,
 };
+use data_encoding::BASE64;
 use prost::{Message, Name};
 use prost_types::FieldMask;
 use quorid_admin::json::{
@@ -49,7 +50,7 @@ impl<M: WithFlags> Flags<M> {
         let object = Object::for_message::<M>();
         let mut members = Map::new();
         for field in with_flags(&object) {
-            if self.matches.contains_id(&field.key) {
+            if self.matches.contains_id(&field.flag()) {
                 members.insert(field.key.clone(), value(field, &self.matches)?);
             }
         }
@@ -131,7 +132,8 @@ fn argument(field: &Field, object: &Object) -> Arg {
     } else {
         Resettable::Value(Str::from(&ui.section))
     };
-    let arg = Arg::new(field.key.clone())
+    // The key is no good ID, because a connection option such as `--user` may have it.
+    let arg = Arg::new(field.flag())
         .long(field.flag())
         .help(help.trim_end_matches('.').to_owned())
         .help_heading(heading)
@@ -168,7 +170,7 @@ fn argument(field: &Field, object: &Object) -> Arg {
 /// Returns the JSON value of a flag that was given.
 fn value(field: &Field, matches: &ArgMatches) -> CommandResult<Value> {
     let mut texts = Vec::new();
-    for given in matches.get_raw(&field.key).into_iter().flatten() {
+    for given in matches.get_raw(&field.flag()).into_iter().flatten() {
         if !given.is_empty() {
             texts.push(text(field, given)?);
         }
@@ -185,6 +187,10 @@ fn text(field: &Field, given: &OsStr) -> CommandResult<String> {
     match field.ui.as_ref().map(UiRule::source).unwrap_or_default() {
         Source::Unspecified => Ok(given.to_string_lossy().into_owned()),
         Source::SecretFile => Ok(password::from_file(path)?.reveal().trim().to_owned()),
+        Source::File if matches!(field.shape, Shape::Bytes) => {
+            let bytes = fs::read(path).or_cannot_read(format!("`{}`", path.display()))?;
+            Ok(BASE64.encode(&bytes))
+        }
         Source::File => {
             let action = format!("cannot read `{}`", path.display());
             let text = read_file(path).or_failure(CommandFailure::input, &action)?;
