@@ -79,10 +79,8 @@ impl fmt::Display for Change {
 }
 
 /// Joins the first `count_max` values with commas, and counts the rest.
-pub(crate) fn abbreviate<'a>(
-    values: impl IntoIterator<Item = &'a String>,
-    count_max: usize,
-) -> String {
+#[must_use]
+pub fn abbreviate<'a>(values: impl IntoIterator<Item = &'a String>, count_max: usize) -> String {
     let values: Vec<_> = values.into_iter().map(String::as_str).collect();
     match values.split_at_checked(count_max) {
         Some((first, rest)) if !rest.is_empty() => {

@@ -41,7 +41,7 @@ pub mod sources;
 pub mod status;
 
 pub use self::{
-    change::Change,
+    change::{Change, abbreviate},
     cluster::invitation_calls::shared_email,
     convert::change as change_message,
     error::{Error, ErrorKind, Result},

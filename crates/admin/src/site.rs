@@ -1,5 +1,7 @@
 //! Settings of the whole site: domain, email, backups and certificates.
 
+pub mod acme;
+pub mod appearance;
 mod backup_calls;
 pub mod backup_stream;
 pub mod backups;
@@ -7,7 +9,7 @@ mod calls;
 pub mod domain;
 mod domain_calls;
 mod email_calls;
-pub mod saml_keys;
+mod saml_keys;
 pub mod settings;
 mod settings_calls;
 mod sso_calls;

@@ -1,14 +1,15 @@
 //! gRPC service `quorid.v1.Site`: scheduled backups.
 
 use quorid_api::proto::{
-    BackupStatus, ChangeSiteRequest, GetBackupsRequest, SiteSettings, StartBackupRequest,
-    UpdateBackupsRequest,
+    BackupSettings, BackupStatus, ChangeSiteRequest, GetBackupsRequest, SiteSettings,
+    StartBackupRequest, UpdateBackupsRequest,
 };
 
 use super::backups;
 use crate::{
     call::{Call, CallResult},
     convert, patch,
+    status::RequestError,
 };
 
 impl Call<'_> {
@@ -23,16 +24,9 @@ impl Call<'_> {
     ) -> CallResult<BackupStatus> {
         let site = self.site().await?.value;
         let recipients = backups::recipients(&site);
-        let stored = UpdateBackupsRequest {
-            backups: Some(status(site, String::new())),
-            ..UpdateBackupsRequest::default()
-        };
-        let mask = request.update_mask.as_ref();
-        let merged = patch::merge(&stored, &request, mask)?;
-        let mut settings = merged
-            .backups
-            .and_then(|status| status.settings)
-            .unwrap_or_default();
+        let stored = site.backups.unwrap_or_default();
+        let given = merge(BackupSettings::default(), &request)?;
+        let mut settings = merge(inherited(stored, &given), &request)?;
         // Backups in a bucket must be encrypted, by default to the keys that are in use.
         if settings.recipients.is_empty() && !settings.bucket.is_empty() {
             settings.recipients = recipients;
@@ -68,6 +62,40 @@ impl Call<'_> {
     }
 }
 
+fn merge(
+    stored: BackupSettings,
+    request: &UpdateBackupsRequest,
+) -> Result<BackupSettings, RequestError> {
+    let stored = UpdateBackupsRequest {
+        backups: Some(BackupStatus {
+            settings: Some(stored),
+            ..BackupStatus::default()
+        }),
+        ..UpdateBackupsRequest::default()
+    };
+    let merged = patch::merge(&stored, request, request.update_mask.as_ref())?;
+    Ok(merged
+        .backups
+        .and_then(|status| status.settings)
+        .unwrap_or_default())
+}
+
+/// Returns the stored settings without those that the given ones make obsolete.
+fn inherited(mut stored: BackupSettings, given: &BackupSettings) -> BackupSettings {
+    // An access key and a role are alternatives.
+    if !given.access_key.is_empty() {
+        stored.role.clear();
+    }
+    if !given.role.is_empty() {
+        stored.access_key.clear();
+    }
+    // The addressing style depends on the URL.
+    if !given.bucket.is_empty() && given.bucket != stored.bucket {
+        stored.virtual_hosted = false;
+    }
+    stored
+}
+
 fn status(site: SiteSettings, etag: String) -> BackupStatus {
     BackupStatus {
         etag,
@@ -75,5 +103,48 @@ fn status(site: SiteSettings, etag: String) -> BackupStatus {
         warning: site.backup_gap,
         due_revision: site.backup_due_revision,
         locations: site.report.unwrap_or_default().places,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_access_key_and_a_role_replace_each_other() {
+        let none = BackupSettings::default();
+        let key = BackupSettings {
+            access_key: "id".to_owned(),
+            ..BackupSettings::default()
+        };
+        let role = BackupSettings {
+            role: "instance".to_owned(),
+            ..BackupSettings::default()
+        };
+        for (stored, given, expected) in [
+            (&key, &role, &none),
+            (&role, &key, &none),
+            (&key, &none, &key),
+            (&role, &none, &role),
+        ] {
+            assert_eq!(inherited(stored.clone(), given), *expected);
+        }
+    }
+
+    #[test]
+    fn only_a_new_bucket_resets_the_addressing_style() {
+        let bucket = |url: &str, virtual_hosted| BackupSettings {
+            bucket: url.to_owned(),
+            virtual_hosted,
+            ..BackupSettings::default()
+        };
+        for (url, is_kept) in [
+            ("", true),
+            ("https://a.example", true),
+            ("https://b.example", false),
+        ] {
+            let settings = inherited(bucket("https://a.example", true), &bucket(url, false));
+            assert_eq!(settings.virtual_hosted, is_kept, "{url}");
+        }
     }
 }

@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use quorid_api::proto::{
-    AcmeStatus, CertificateStatus, ChangeCertificatesRequest, ChangeSiteRequest, DeleteAcmeRequest,
-    GetCertificatesRequest, GetSiteRequest, RenewAcmeRequest, RunChecksRequest, RunChecksResponse,
-    SiteSettings, UpdateAcmeRequest,
+    AcmeSettings, AcmeStatus, CertificateStatus, ChangeCertificatesRequest, ChangeSiteRequest,
+    DeleteAcmeRequest, GetCertificatesRequest, GetSiteRequest, RenewAcmeRequest, RunChecksRequest,
+    RunChecksResponse, SiteSettings, UpdateAcmeRequest,
 };
 use quorid_service::AtRevision;
 
+use super::acme;
 use crate::{
     call::{Call, CallResult},
     patch,
+    status::RequestError,
 };
 
 impl Call<'_> {
@@ -39,16 +41,11 @@ impl Call<'_> {
     }
 
     pub(crate) async fn update_acme(self, request: UpdateAcmeRequest) -> CallResult<AcmeStatus> {
-        let stored = UpdateAcmeRequest {
-            acme: self.frontend.certificates(self.caller).await?.value.acme,
-            ..UpdateAcmeRequest::default()
-        };
-        let mask = request.update_mask.as_ref();
-        let merged = patch::merge(&stored, &request, mask)?;
-        let settings = merged
-            .acme
-            .and_then(|acme| acme.settings)
-            .unwrap_or_default();
+        let status = self.frontend.certificates(self.caller).await?.value;
+        let stored = status.acme.and_then(|acme| acme.settings);
+        let stored = stored.unwrap_or_default();
+        let directory = merge_acme(stored.clone(), &request)?.directory;
+        let settings = merge_acme(acme::inherited(stored, &directory), &request)?;
         let change = ChangeCertificatesRequest {
             acme: Some(settings.clone()),
             eab_key: request.eab_key,
@@ -108,4 +105,22 @@ impl Call<'_> {
         self.store_site(&request).await?;
         Ok(self.site().await?)
     }
+}
+
+fn merge_acme(
+    stored: AcmeSettings,
+    request: &UpdateAcmeRequest,
+) -> Result<AcmeSettings, RequestError> {
+    let stored = UpdateAcmeRequest {
+        acme: Some(AcmeStatus {
+            settings: Some(stored),
+            ..AcmeStatus::default()
+        }),
+        ..UpdateAcmeRequest::default()
+    };
+    let merged = patch::merge(&stored, request, request.update_mask.as_ref())?;
+    Ok(merged
+        .acme
+        .and_then(|acme| acme.settings)
+        .unwrap_or_default())
 }

@@ -47,7 +47,10 @@ impl Call<'_> {
             replace_issuer: is_confirmed,
             ..ChangeSsoRequest::default()
         };
-        Ok(self.change_sso(change).await?.map(|_| result))
+        let mut caller = self.caller.clone();
+        caller.dry_run |= request.dry_run;
+        let call = Call::new(self.frontend, &caller);
+        Ok(call.change_sso(change).await?.map(|_| result))
     }
 
     pub(crate) async fn get_domain_impact(

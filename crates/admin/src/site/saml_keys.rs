@@ -10,13 +10,13 @@ use crate::{
 };
 
 /// Fails unless the key with this ID exists, is not the only one, and is used by no app.
-pub async fn check_removal(id: &str, client: &Client) -> Result {
+pub(super) async fn check_removal(id: &str, client: &Client) -> Result {
     let read = Read::Linearizable;
     let keys = client.sso().await?.saml_keys;
     let ids: Vec<_> = keys.into_iter().map(|key| key.id).collect();
     if !ids.iter().any(|known| known == id) || ids.len() == 1 {
         let why = format!("`{id}` is not a SAML key, or is the only SAML key");
-        return Err(Error::invalid(why).hint("quorid sso show"));
+        return Err(Error::invalid(why));
     }
     let names = Names::read(client, read).await?;
     let filter = format!("{}=*", names.by_number(SAML_ENTITY));
@@ -34,11 +34,9 @@ pub async fn check_removal(id: &str, client: &Client) -> Result {
         .filter(uses_key)
         .map(|app| app.login_name.as_str())
         .collect();
-    if let (Some(first), Some(other)) = (app_names.first(), ids.iter().find(|other| *other != id)) {
+    if !app_names.is_empty() {
         let why = format!("the key is still used by {}", app_names.join(", "));
-        return Err(
-            Error::invalid(why).hint(format!("quorid app modify {first} --saml-key {other}"))
-        );
+        return Err(Error::invalid(why));
     }
     Ok(())
 }

@@ -3,15 +3,14 @@
 use quorid_api::{
     Reason,
     proto::{
-        self, Appearance, ChangeSsoRequest, CreateSamlKeysRequest, DeleteSamlKeyRequest,
+        Appearance, ChangeSsoRequest, CreateSamlKeysRequest, DeleteSamlKeyRequest,
         GetAppearanceRequest, GetSsoRequest, RenewKeysRequest, SsoConfiguration,
         UpdateAppearanceRequest,
     },
 };
-use quorid_directory::SiteText;
 use quorid_service::{SsoConfigurationOverview, SsoUpdate};
 
-use super::saml_keys;
+use super::{appearance, saml_keys};
 use crate::{
     Error, ErrorKind,
     call::{Call, CallResult},
@@ -32,25 +31,7 @@ impl Call<'_> {
         let stored = self.get_appearance(GetAppearanceRequest {}).await?.value;
         let given = request.appearance.unwrap_or_default();
         let new = patch::merge(&stored, &given, request.update_mask.as_ref())?;
-        let texts = [
-            (SiteText::HelpContact, new.help_contact),
-            (SiteText::PrivacyUrl, new.privacy_url),
-            (SiteText::TermsUrl, new.terms_url),
-            (SiteText::ImprintUrl, new.imprint_url),
-            (SiteText::InvitationText, new.invitation_text),
-        ];
-        let texts = texts.map(|(text, value)| proto::SiteText {
-            name: text.as_str().to_owned(),
-            value,
-        });
-        let change = ChangeSsoRequest {
-            name: Some(new.name),
-            color: Some(new.accent),
-            logo: Some(new.logo),
-            dark_logo: Some(new.dark_logo),
-            texts: texts.into(),
-            ..ChangeSsoRequest::default()
-        };
+        let change = appearance::to_request(new, |_| true);
         let update = SsoUpdate {
             expected_version: convert::expected_version(&request.etag)?,
             ..convert::sso_change(change)?
@@ -65,10 +46,10 @@ impl Call<'_> {
             .configuration
             .as_ref()
             .map(|stored| stored.version.etag());
-        appearance(
-            convert::sso_configuration(sso, self.frontend),
-            etag.unwrap_or_default(),
-        )
+        Appearance {
+            etag: etag.unwrap_or_default(),
+            ..appearance::extract(&convert::sso_configuration(sso, self.frontend))
+        }
     }
 
     pub(crate) async fn renew_keys(
@@ -122,24 +103,5 @@ impl Call<'_> {
         let changed = self.change_sso(change).await?;
         call.use_up_key().await;
         Ok(changed.map(drop))
-    }
-}
-
-fn appearance(sso: SsoConfiguration, etag: String) -> Appearance {
-    let text = |text: SiteText| {
-        let entry = sso.texts.iter().find(|entry| entry.name == text.as_str());
-        entry.map(|entry| entry.value.clone()).unwrap_or_default()
-    };
-    Appearance {
-        help_contact: text(SiteText::HelpContact),
-        privacy_url: text(SiteText::PrivacyUrl),
-        terms_url: text(SiteText::TermsUrl),
-        imprint_url: text(SiteText::ImprintUrl),
-        invitation_text: text(SiteText::InvitationText),
-        name: sso.name,
-        accent: sso.color,
-        logo: sso.logo,
-        dark_logo: sso.dark_logo,
-        etag,
     }
 }

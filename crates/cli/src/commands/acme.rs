@@ -1,20 +1,22 @@
 //! `quorid acme`: the public certificate that the cluster orders from an ACME CA.
 
-use std::{path::PathBuf, process::ExitCode, time::Duration};
+use std::{process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand};
+use quorid_admin::json::Json;
 use quorid_api::{
     Client,
-    proto::{AcmeSettings, AcmeStatus, CertificateStatus, ChangeCertificatesRequest},
+    proto::{
+        AcmeStatus, CertificateStatus, DeleteAcmeRequest, RenewAcmeRequest, UpdateAcmeRequest,
+    },
 };
 use quorid_outbound::acme::LETS_ENCRYPT;
-use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::shared::{
     context::Context,
-    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
-    files::read_file,
+    errors::{Cause, CommandFailure, CommandResult, rejects_setting},
+    flags::Flags,
     options::ConnectionOptions,
     password,
     record::{Fields, now_ms, time_of_ms},
@@ -67,123 +69,55 @@ pub(crate) enum AcmeCommand {
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
     #[command(flatten)]
-    options: AcmeOptions,
+    flags: Flags<UpdateAcmeRequest>,
     /// Do not wait for the certificate, for example if DNS does not point to the servers yet
     #[arg(long)]
     no_wait: bool,
 }
 
-/// Options that are left out keep their values.
-#[derive(Args, Debug)]
-pub(crate) struct AcmeOptions {
-    /// Accept the CA's terms of service
-    #[arg(long)]
-    pub(crate) agree_tos: bool,
-    /// Email address at which the CA can contact you; '' for none
-    #[arg(long, value_name = "ADDRESS")]
-    pub(crate) email: Option<String>,
-    /// Directory URL of the CA [default: Let's Encrypt]
-    #[arg(long, value_name = "URL")]
-    pub(crate) directory: Option<String>,
-    /// Private root CA certificate (PEM) that signed the ACME directory's HTTPS certificate
-    #[arg(long, value_name = "FILE")]
-    pub(crate) root: Option<PathBuf>,
-    /// Key ID for external account binding
-    #[arg(long, value_name = "ID")]
-    pub(crate) eab_id: Option<String>,
-    /// File with the MAC key for external account binding
-    #[arg(long, value_name = "FILE")]
-    pub(crate) eab_key_file: Option<PathBuf>,
-    /// Certificate profile, such as shortlived; '' for the CA's default
-    #[arg(long, value_name = "NAME")]
-    pub(crate) profile: Option<String>,
-}
-
 impl AcmeCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Set(command) => client(outer, *command, async |args, context| {
-                let stored = context.client.certificates().await?.acme;
-                let request = args
-                    .options
-                    .request(stored.and_then(|acme| acme.settings))?;
-                if args.no_wait {
-                    let status = context.client.change_certificates(request).await?;
-                    return show(&status, context.out);
-                }
-                change(request, context).await
-            }),
+            Self::Set(command) => client(outer, *command, set),
             Self::Show(command) => client(outer, command, async |_, context| {
-                show(&context.client.certificates().await?, context.out)
+                show(context.client.certificates().await?, context)
             }),
             Self::Renew(command) => client(outer, command, async |_, context| {
-                let request = ChangeCertificatesRequest {
-                    renew_now: true,
-                    ..ChangeCertificatesRequest::default()
-                };
-                change(request, context).await
+                context.client.call(RenewAcmeRequest::default()).await?;
+                show(wait(&context.client, context.out).await?, context)
             }),
             Self::Off(command) => client(outer, command, async |_, context| {
-                let request = ChangeCertificatesRequest {
-                    remove_acme: true,
-                    ..ChangeCertificatesRequest::default()
-                };
-                change(request, context).await
+                context.client.call(DeleteAcmeRequest {}).await?;
+                show(CertificateStatus::default(), context)
             }),
         }
     }
 }
 
-impl AcmeOptions {
-    /// Merges the options with the stored settings. For a new CA, asks for consent to its terms.
-    pub(crate) fn request(
-        &self,
-        stored: Option<AcmeSettings>,
-    ) -> CommandResult<ChangeCertificatesRequest> {
-        let stored = stored.unwrap_or_default();
-        let directory = match self.directory.as_deref().unwrap_or(&stored.directory) {
-            "" => LETS_ENCRYPT.to_owned(),
-            directory => directory.to_owned(),
-        };
-        let is_new_ca = directory != stored.directory;
-        let email = self.email.clone().unwrap_or(stored.email.clone());
-        // The root certificate, account binding and profile belong to one CA, so a new CA does not
-        // inherit them. The email address is kept.
-        let inherited = if is_new_ca {
-            AcmeSettings::default()
-        } else {
-            stored
-        };
-        let read = |path: &PathBuf| read_file(path).or_cannot_read(path.display());
-        let root = self.root.as_ref().map(read).transpose()?;
-        if root.as_ref().is_some_and(|root| root.trim().is_empty()) {
-            return Err(CommandFailure::input(
-                "the ACME root certificate file is empty",
-            ));
+async fn set(args: SetArgs, context: &Context) -> CommandResult {
+    let client = &context.client;
+    let (mut request, given) = args.flags.read()?;
+    request.update_mask = Some(given);
+    match client.call(request.clone()).await {
+        Ok(_) => {}
+        Err(error) if rejects_setting(&error, "acme.agree_tos") => {
+            let settings = request.acme.clone().and_then(|acme| acme.settings);
+            ask_for_consent(&settings.unwrap_or_default().directory)?;
+            request.agree_tos = true;
+            client.call(request).await?;
         }
-        let eab_key = password::from_optional_file(self.eab_key_file.as_deref())?;
-        if is_new_ca && !self.agree_tos {
-            ask_for_consent(&directory)?;
-        }
-        Ok(ChangeCertificatesRequest {
-            acme: Some(AcmeSettings {
-                directory,
-                email,
-                root: root.unwrap_or(inherited.root),
-                eab_id: self.eab_id.clone().unwrap_or(inherited.eab_id),
-                profile: self.profile.clone().unwrap_or(inherited.profile),
-            }),
-            eab_key: eab_key.map_or_else(String::new, |key| key.reveal().to_owned()),
-            // For a new CA, consent was given above: with `--agree-tos` or at the prompt.
-            agree_tos: is_new_ca,
-            ..ChangeCertificatesRequest::default()
-        })
+        Err(error) => return Err(error.into()),
     }
+    if args.no_wait {
+        return show(client.certificates().await?, context);
+    }
+    show(wait(client, context.out).await?, context)
 }
 
-fn ask_for_consent(directory: &str) -> CommandResult {
+/// Fails unless the user accepts the terms of service of the CA at this URL.
+pub(crate) fn ask_for_consent(directory: &str) -> CommandResult {
     let terms = match directory {
-        LETS_ENCRYPT => {
+        "" | LETS_ENCRYPT => {
             "the terms of Let's Encrypt (https://letsencrypt.org/repository/)".to_owned()
         }
         _ => format!("the terms of service of the ACME CA at {directory}"),
@@ -193,12 +127,6 @@ fn ask_for_consent(directory: &str) -> CommandResult {
     }
     let why = format!("nothing was changed: you must accept {terms}");
     Err(CommandFailure::usage(why).hint("--agree-tos"))
-}
-
-/// Sends the request, waits for the certificate if one is due, and prints the result.
-async fn change(request: ChangeCertificatesRequest, context: &Context) -> CommandResult {
-    context.client.change_certificates(request).await?;
-    show(&wait(&context.client, context.out).await?, context.out)
 }
 
 /// Waits until all responding servers serve the current certificate, or an order has failed.
@@ -262,47 +190,27 @@ fn warn_of_ports(status: &CertificateStatus, out: CliOutputWriter) {
     }
 }
 
-fn show(status: &CertificateStatus, out: CliOutputWriter) -> CommandResult {
-    let Some(acme) = &status.acme else {
-        return out.result(
-            &json!({ "enabled": false }),
-            "ACME is off; `quorid acme set` turns it on",
-        );
+fn show(status: CertificateStatus, context: &Context) -> CommandResult {
+    let Some(acme) = status.acme else {
+        let text = "ACME is off; `quorid acme set` turns it on";
+        return context.show(&Json(&AcmeStatus::default()), text.to_owned());
     };
-    let settings = acme.settings.clone().unwrap_or_default();
-    let expires = (acme.expires_ms > 0).then(|| time_of_ms(acme.expires_ms));
-    let next_attempt = time_of_ms(acme.next_attempt_ms);
-    let serving = status
-        .servers
-        .iter()
-        .filter(|server| server.serves_https && server.acme_expires_ms > 0);
+    let mut rows = Fields::from_message(&acme.settings.clone().unwrap_or_default(), &["root"]);
+    let certificate = match acme.expires_ms {
+        0 => "none yet".to_owned(),
+        ms => format!("{}, valid until {}", acme.host, time_of_ms(ms)),
+    };
+    rows.push("certificate", &certificate);
+    let servers = status.servers.iter();
+    let serving = servers.filter(|server| server.serves_https && server.acme_expires_ms > 0);
     let serving: Vec<_> = serving.map(|server| server.server.as_str()).collect();
-    let mut rows = Fields::default();
-    let certificate = expires
-        .as_ref()
-        .map(|expires| format!("{}, valid until {expires}", acme.host));
-    rows.push("certificate", certificate.as_deref().unwrap_or("none yet"));
     rows.push("served by", &serving.join(", "));
-    rows.push_if(acme.is_pending, "next attempt", &next_attempt);
-    rows.push_if(!acme.is_pending, "renewal", &next_attempt);
+    let next = if acme.is_pending {
+        "next attempt"
+    } else {
+        "renewal"
+    };
+    rows.push(next, &time_of_ms(acme.next_attempt_ms));
     rows.push("last error", &acme.error);
-    rows.push("directory", &settings.directory);
-    rows.push("email", &settings.email);
-    rows.push("binding", &settings.eab_id);
-    rows.push("profile", &settings.profile);
-    let json = json!({
-        "enabled": true,
-        "host": acme.host,
-        "expires": expires,
-        "servers": serving,
-        "pending": acme.is_pending,
-        "next_attempt": next_attempt,
-        "attempts": acme.attempts,
-        "error": acme.error,
-        "directory": settings.directory,
-        "email": settings.email,
-        "eab_id": settings.eab_id,
-        "profile": settings.profile,
-    });
-    out.result(&json, rows.to_text())
+    context.show(&Json(&acme), rows.to_text())
 }

@@ -1,23 +1,23 @@
 //! `quorid email`: shows and sets the SMTP server for all servers, and lets each of them send a
 //! test email.
 
-use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
+use std::{collections::BTreeSet, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use futures_util::future::join_all;
+use quorid_admin::json::{self, Json};
 use quorid_api::{
     Error,
-    proto::{ChangeSiteRequest, MailSettings, SiteSettings},
+    proto::{
+        DeleteEmailRequest, EmailStatus, GetEmailRequest, SendTestMailResponse, UpdateEmailRequest,
+    },
 };
-use quorid_outbound::email::MailTlsMode;
-use serde::Serialize;
-use serde_json::json;
 
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
+    flags::Flags,
     options::ConnectionOptions,
-    password,
     record::Fields,
     run::{ClientArgs, NoArgs, client},
     terminal::escape,
@@ -35,8 +35,9 @@ Examples:
   quorid email set --host localhost:25 --tls none --from id@example.org
   quorid email set --secret-file new.txt      changes only the password
 
-The settings apply to all servers. They are stored only if the mail server accepts the credentials and the sender
-address. A [mail] table in a server's configuration file takes precedence. Requires single sign-on.";
+Only the settings you specify are changed, and '' clears one. They are stored only if the mail server accepts the
+credentials and the sender address. A [mail] table in a server's configuration file takes precedence. Requires single
+sign-on.";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
@@ -53,7 +54,7 @@ pub(crate) enum EmailCliCommand {
     Show(ClientArgs<NoArgs>),
     /// Sets the cluster-wide mail server
     #[command(after_help = SET_EXAMPLES)]
-    Set(ClientArgs<SetArgs>),
+    Set(ClientArgs<Flags<UpdateEmailRequest>>),
     /// Removes the cluster-wide mail server
     #[command(after_help = REMOVE_EXAMPLES)]
     Remove(ClientArgs<NoArgs>),
@@ -68,133 +69,59 @@ pub(crate) struct TestEmailArgs {
     address: String,
 }
 
-/// Options that are left out keep their values.
-#[derive(Args, Debug)]
-pub(crate) struct SetArgs {
-    /// Mail server, such as mail.example.org:587
-    #[arg(long, value_name = "HOST:PORT")]
-    host: Option<String>,
-    /// Sender email address
-    #[arg(long, value_name = "ADDRESS")]
-    from: Option<String>,
-    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on the same host as
-    /// each server
-    #[arg(long, value_enum)]
-    tls: Option<MailTlsMode>,
-    /// Username for the mail server; '' for no authentication
-    #[arg(long, value_name = "NAME")]
-    mail_user: Option<String>,
-    /// File with the password, or with the client secret for XOAUTH2
-    #[arg(long, value_name = "FILE")]
-    secret_file: Option<PathBuf>,
-    /// Token endpoint for XOAUTH2 authentication; '' for password authentication
-    #[arg(long = "token-url", value_name = "URL")]
-    token_address: Option<String>,
-    /// Client ID for the token endpoint
-    #[arg(long, value_name = "ID")]
-    client_id: Option<String>,
-    /// Scopes to request from the token endpoint, separated by spaces
-    #[arg(long, value_name = "SCOPES")]
-    scope: Option<String>,
-    /// Maximum number of invitations sent per minute
-    #[arg(long, value_name = "NUMBER")]
-    invitations_per_minute: Option<u32>,
-    /// Store the settings without testing them
-    #[arg(long)]
-    no_test: bool,
-}
-
 impl EmailCliCommand {
     pub(crate) fn run(self, connection: ConnectionOptions) -> ExitCode {
         match self {
             Self::Show(command) => client(connection, command, async |_, context| {
-                show(context.client.site().await?, context)
+                show(&context.client.call(GetEmailRequest {}).await?, context)
             }),
             Self::Set(command) => client(connection, command, set),
             Self::Remove(command) => client(connection, command, async |_, context| {
-                let change = ChangeSiteRequest {
-                    // Empty settings remove the mail server.
-                    mail: Some(MailSettings::default()),
-                    ..ChangeSiteRequest::default()
-                };
-                show(context.client.change_site(change).await?, context)
+                context.client.call(DeleteEmailRequest::default()).await?;
+                show(&context.client.call(GetEmailRequest {}).await?, context)
             }),
             Self::Test(command) => client(connection, command, test),
         }
     }
 }
 
-async fn set(args: SetArgs, context: &Context) -> CommandResult {
-    let secret = password::from_optional_file(args.secret_file.as_deref())?;
-    let stored = context.client.site().await?.mail.unwrap_or_default();
-    let email = MailSettings {
-        server: args.host.unwrap_or(stored.server),
-        from: args.from.unwrap_or(stored.from),
-        tls: args.tls.map_or(stored.tls, |tls| tls.as_str().to_owned()),
-        user: args.mail_user.unwrap_or(stored.user),
-        token_address: args.token_address.unwrap_or(stored.token_address),
-        client_id: args.client_id.unwrap_or(stored.client_id),
-        scope: args.scope.unwrap_or(stored.scope),
-        invitations_per_minute: args
-            .invitations_per_minute
-            .unwrap_or(stored.invitations_per_minute),
-    };
-    if email.server.is_empty() || email.from.is_empty() {
-        return Err(
-            CommandFailure::usage("the mail server or the sender address is missing")
-                .hint("--host HOST:PORT --from ADDRESS"),
-        );
+async fn set(flags: Flags<UpdateEmailRequest>, context: &Context) -> CommandResult {
+    let (mut request, given) = flags.read()?;
+    request.update_mask = Some(given);
+    let saved = context.client.call(request).await?;
+    if !is_configured(&saved) {
+        let failure = CommandFailure::usage("the mail server and the sender address are missing");
+        return Err(failure.hint("--host HOST:PORT --from ADDRESS"));
     }
-    let change = ChangeSiteRequest {
-        mail: Some(email),
-        mail_secret: secret.map_or_else(String::new, |secret| secret.reveal().to_owned()),
-        skip_test: args.no_test,
-        ..ChangeSiteRequest::default()
-    };
-    show(context.client.change_site(change).await?, context)?;
+    show(&saved, context)?;
     context
         .out
         .note("next, send a test email from each server: quorid email test you@example.org");
     Ok(())
 }
 
-fn show(site: SiteSettings, context: &Context) -> CommandResult {
-    let overriding_servers = site.report.unwrap_or_default().servers_with_own_mail;
-    if !overriding_servers.is_empty() {
+fn is_configured(email: &EmailStatus) -> bool {
+    let settings = email.settings.as_ref();
+    settings.is_some_and(|settings| !settings.server.is_empty())
+}
+
+fn show(email: &EmailStatus, context: &Context) -> CommandResult {
+    if !email.overridden_by.is_empty() {
         context.out.warn(&format!(
             "the [mail] table in the configuration file takes precedence on: {}",
-            overriding_servers.join(", ")
+            email.overridden_by.join(", ")
         ));
     }
-    let json = json!({ "mail": site.mail, "servers_with_own_mail": overriding_servers });
-    let Some(email) = site.mail else {
-        return context
-            .out
-            .result(&json, "no cluster-wide mail server is configured");
+    let text = if is_configured(email) {
+        Fields::from_message(email, &["overridden_by"]).to_text()
+    } else {
+        "no cluster-wide mail server is configured".to_owned()
     };
-    let mut rows = Fields::default();
-    rows.push("mail server", &email.server);
-    rows.push("sender", &email.from);
-    rows.push("TLS", &email.tls);
-    rows.push("login", &email.user);
-    rows.push("token endpoint", &email.token_address);
-    rows.push("client id", &email.client_id);
-    rows.push("scopes", &email.scope);
-    context.out.result(&json, rows.to_text())
+    context.show(&Json(email), text)
 }
 
 const SETTINGS_HINT: &str = "quorid email set; or, if that server has a [mail] table in its \
     configuration, correct it and restart the server";
-
-/// Result of one server's test email.
-#[derive(Serialize)]
-struct Outcome<'a> {
-    server: &'a str,
-    /// Empty if the server has no email settings, or did not answer.
-    mail_server: String,
-    sent: bool,
-    error: String,
-}
 
 async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
     let client = &context.client;
@@ -205,29 +132,30 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
     let mut failed_servers = Vec::new();
     let mut hints = BTreeSet::new();
     for (server, answer) in servers.iter().zip(join_all(sending).await) {
-        let (smtp_server, error) = match answer {
+        let answer = match answer {
             Ok(answer) => {
                 if !answer.error.is_empty() {
                     hints.insert(SETTINGS_HINT);
                 }
-                (answer.mail_server, answer.error)
+                answer
             }
             // An invalid address or a missing role would be rejected by every server.
             Err(error @ Error::Rejected(_)) => return Err(error.into()),
             Err(error) => {
                 hints.insert("quorid cluster status, to check the servers that are not responding");
-                (String::new(), error.to_string())
+                SendTestMailResponse {
+                    mail_server: String::new(),
+                    error: error.to_string(),
+                }
             }
         };
-        let outcome = Outcome {
-            server: &server.name,
-            mail_server: smtp_server,
-            sent: error.is_empty(),
-            error,
-        };
-        context.out.result(&outcome, escape(&outcome.to_text()))?;
-        if !outcome.sent {
-            failed_servers.push(outcome.server);
+        let name = server.name.as_str();
+        let mut json = json::to_value(&answer);
+        json["sent_by"] = name.into();
+        let text = format!("{name}: {}", describe(&answer));
+        context.out.result(&json, escape(&text))?;
+        if !answer.error.is_empty() {
+            failed_servers.push(name);
         }
     }
     if failed_servers.is_empty() {
@@ -240,12 +168,10 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
     Err(CommandFailure::check_failed(Cause::CheckFailed, why).hints(hints))
 }
 
-impl Outcome<'_> {
-    fn to_text(&self) -> String {
-        match (self.server, self.mail_server.as_str()) {
-            (name, smtp_server) if self.sent => format!("{name}: {smtp_server} accepted the email"),
-            (name, "") => format!("{name}: {}", self.error),
-            (name, smtp_server) => format!("{name}: {smtp_server}: {}", self.error),
-        }
+fn describe(answer: &SendTestMailResponse) -> String {
+    match (answer.mail_server.as_str(), answer.error.as_str()) {
+        (smtp_server, "") => format!("{smtp_server} accepted the email"),
+        ("", error) => error.to_owned(),
+        (smtp_server, error) => format!("{smtp_server}: {error}"),
     }
 }

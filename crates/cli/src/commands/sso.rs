@@ -3,21 +3,24 @@
 mod domain;
 mod saml_keys;
 
-use std::{collections::BTreeMap, fs, process::ExitCode};
+use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use quorid_admin::{
+    json::{self, Json},
+    site::appearance,
+};
 use quorid_api::{
     ChangeSsoRequest, Error, SsoConfiguration,
-    proto::{self, SsoSigningKey},
+    proto::{Appearance, RenewKeysRequest, SsoSigningKey, UpdateAppearanceRequest},
 };
-use quorid_directory::SiteText;
 use quorid_node::secrets::ADVICE;
-use serde::Serialize;
 
 use crate::shared::{
     confirmation::ConfirmationOption,
     context::Context,
-    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult},
+    flags::Flags,
     options::ConnectionOptions,
     record::{Fields, day, time},
     run::{ClientArgs, NoArgs, client},
@@ -68,7 +71,7 @@ pub(crate) enum SsoCliCommand {
     Show(ClientArgs<NoArgs>),
     /// Changes the name, color, logos and text on the login page
     #[command(after_help = MODIFY_EXAMPLES)]
-    Modify(ClientArgs<AppearanceOptions>),
+    Modify(ClientArgs<Flags<Appearance>>),
     /// Reinvites locked-out and pending users after a domain change
     #[command(after_help = domain::EXAMPLES)]
     Reinvite(ClientArgs<domain::ReinviteArgs>),
@@ -86,7 +89,7 @@ pub(crate) struct InitSsoArgs {
     /// `url` setting]
     url: Option<String>,
     #[command(flatten)]
-    appearance: AppearanceOptions,
+    appearance: Flags<Appearance>,
     /// Replace the current public URL; all apps must then be reconfigured, and passkeys do not work
     /// on a different domain
     #[arg(long)]
@@ -99,38 +102,6 @@ pub(crate) struct InitSsoArgs {
     yes: bool,
 }
 
-/// Options for the name, colour and logo on the login page. An empty value resets the property.
-#[derive(Args, Debug)]
-pub(crate) struct AppearanceOptions {
-    /// Name of your organization on the login page
-    #[arg(long, value_name = "TEXT")]
-    name: Option<String>,
-    /// Color of buttons and links, as #rrggbb
-    #[arg(long, value_name = "COLOR")]
-    accent: Option<String>,
-    /// Logo: a PNG, JPEG, WebP or SVG file of up to 64 KiB
-    #[arg(long, value_name = "FILE")]
-    logo: Option<String>,
-    /// Logo for dark mode
-    #[arg(long, value_name = "FILE")]
-    dark_logo: Option<String>,
-    /// Support contact shown on every page: an email address, a URL or a line of text
-    #[arg(long, value_name = "TEXT")]
-    help_contact: Option<String>,
-    /// Link to your privacy policy
-    #[arg(long, value_name = "URL")]
-    privacy_url: Option<String>,
-    /// Link to your terms of use
-    #[arg(long, value_name = "URL")]
-    terms_url: Option<String>,
-    /// Link to your legal notice
-    #[arg(long, value_name = "URL")]
-    imprint_url: Option<String>,
-    /// Custom invitation message, shown after the greeting
-    #[arg(long, value_name = "TEXT")]
-    invitation_text: Option<String>,
-}
-
 impl SsoCliCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
@@ -138,7 +109,7 @@ impl SsoCliCommand {
             Self::Show(c) => client(outer, c, async |_, context| {
                 show(&context.client.sso().await?, context)
             }),
-            Self::Modify(c) => client(outer, c, set),
+            Self::Modify(c) => client(outer, c, modify),
             Self::Reinvite(c) => client(outer, c, domain::reinvite),
             Self::Rekey(c) => client(outer, c, rekey),
             Self::SamlKey(c) => c.run(outer),
@@ -146,43 +117,21 @@ impl SsoCliCommand {
     }
 }
 
-impl AppearanceOptions {
-    fn into_request(self) -> CommandResult<ChangeSsoRequest> {
-        let read = |path: String| match path.as_str() {
-            "" => Ok(Vec::new()),
-            path => fs::read(path).or_cannot_read(format!("`{path}`")),
-        };
-        let texts = [
-            (SiteText::HelpContact, self.help_contact),
-            (SiteText::PrivacyUrl, self.privacy_url),
-            (SiteText::TermsUrl, self.terms_url),
-            (SiteText::ImprintUrl, self.imprint_url),
-            (SiteText::InvitationText, self.invitation_text),
-        ];
-        let texts = texts.into_iter().filter_map(|(text, value)| {
-            Some(proto::SiteText {
-                name: text.as_str().to_owned(),
-                value: value?,
-            })
-        });
-        Ok(ChangeSsoRequest {
-            name: self.name,
-            color: self.accent,
-            logo: self.logo.map(read).transpose()?,
-            dark_logo: self.dark_logo.map(read).transpose()?,
-            texts: texts.collect(),
-            ..ChangeSsoRequest::default()
-        })
-    }
-}
-
-async fn set(args: AppearanceOptions, context: &Context) -> CommandResult {
-    let change = args.into_request()?;
-    if change == ChangeSsoRequest::default() {
+async fn modify(flags: Flags<Appearance>, context: &Context) -> CommandResult {
+    let (appearance, given) = flags.read()?;
+    if given.paths.is_empty() {
         let failure = CommandFailure::usage("no changes specified");
         return Err(failure.hint("--name, --accent or --logo"));
     }
-    show(&context.client.change_sso(change).await?, context)
+    let request = UpdateAppearanceRequest {
+        appearance: Some(appearance),
+        update_mask: Some(given),
+        etag: String::new(),
+    };
+    let saved = context.client.call(request).await?;
+    let rows = appearance_rows(&saved).to_text();
+    let text = format!("updated the branding\n\n{rows}");
+    context.show(&Json(&saved), text.trim_end().to_owned())
 }
 
 async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandResult {
@@ -204,12 +153,10 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
     confirmation
         .require("all users must log in to their apps again", context)
         .await?;
-    let change = ChangeSsoRequest {
-        renew_keys: true,
-        ..ChangeSsoRequest::default()
-    };
-    let sso = context.client.change_sso(change).await?;
-    show(&sso, context)
+    show(
+        &context.client.call(RenewKeysRequest::default()).await?,
+        context,
+    )
 }
 
 async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
@@ -217,10 +164,14 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
         Some(url) => url,
         None => server_url(context).await?,
     };
+    let (branding, given) = args.appearance.read()?;
+    // One request sets both, so that invalid branding leaves the public URL as it is.
     let change = ChangeSsoRequest {
         issuer,
         replace_issuer: args.replace,
-        ..args.appearance.into_request()?
+        ..appearance::to_request(branding, |field| {
+            given.paths.iter().any(|path| path == field)
+        })
     };
     // Stays `None` unless an existing issuer is replaced.
     let mut reinvite_count = None;
@@ -271,23 +222,12 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
              {issuer}; make them match"
         ));
     }
+    // The previous release has no `GetAppearance`, and an upgrade uses this command.
+    let branding = appearance::extract(sso);
     if context.out.is_json() {
-        return context.out.json(&SsoConfigurationJson {
-            issuer: &sso.issuer,
-            name: &sso.name,
-            color: &sso.color,
-            logo_bytes: sso.logo.len(),
-            dark_logo_bytes: sso.dark_logo.len(),
-            texts: sso
-                .texts
-                .iter()
-                .map(|text| (&*text.name, &*text.value))
-                .collect(),
-            keys: &sso.keys,
-            saml_keys: &sso.saml_keys,
-            ready: sso.ready,
-            revision: context.client.session_revision(),
-        });
+        let mut json = json::to_value(sso);
+        json["appearance"] = json::to_value(&branding);
+        return context.show(&json, String::new());
     }
     if sso.issuer.is_empty() {
         context
@@ -299,14 +239,6 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     rows.push("issuer", &sso.issuer);
     let discovery_url = format!("{issuer}/.well-known/openid-configuration");
     rows.push("discovery URL", &discovery_url);
-    rows.push("name", &sso.name);
-    rows.push("color", &sso.color);
-    for (name, image) in [("logo", &sso.logo), ("dark logo", &sso.dark_logo)] {
-        rows.push_if(!image.is_empty(), name, &format!("{} bytes", image.len()));
-    }
-    for text in &sso.texts {
-        rows.push(&text.name.replace('_', " "), &text.value);
-    }
     for key in &sso.keys {
         rows.push("signing key", &describe(key));
     }
@@ -316,7 +248,20 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     }
     let not_ready = &format!("no: the leader does not have the cluster secret; {ADVICE}");
     rows.push("ready", if sso.ready { "yes" } else { not_ready });
-    context.out.line(rows.to_text())
+    let text = format!(
+        "{}\n\n{}",
+        rows.to_text(),
+        appearance_rows(&branding).to_text()
+    );
+    context.out.line(text.trim_end())
+}
+
+fn appearance_rows(branding: &Appearance) -> Fields {
+    let mut rows = Fields::from_message(branding, &["logo", "dark_logo"]);
+    for (name, image) in [("logo", &branding.logo), ("dark logo", &branding.dark_logo)] {
+        rows.push_if(!image.is_empty(), name, &format!("{} bytes", image.len()));
+    }
+    rows
 }
 
 /// Describes a signing key of single sign-on in one line.
@@ -330,21 +275,4 @@ fn describe(key: &SsoSigningKey) -> String {
         format!("replaced {}", day(&time(key.replace_time)))
     };
     format!("{} ({}), {state}", key.id, key.algorithm)
-}
-
-/// JSON output for the configuration of single sign-on.
-#[derive(Serialize)]
-struct SsoConfigurationJson<'a> {
-    /// OpenID Connect issuer URL. Empty if single sign-on is not set up.
-    issuer: &'a str,
-    name: &'a str,
-    color: &'a str,
-    logo_bytes: usize,
-    dark_logo_bytes: usize,
-    texts: BTreeMap<&'a str, &'a str>,
-    keys: &'a [SsoSigningKey],
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    saml_keys: &'a [SsoSigningKey],
-    ready: bool,
-    revision: u64,
 }

@@ -401,6 +401,15 @@ impl From<LabError> for CommandFailure {
     }
 }
 
+/// Whether a server has rejected a request because of this setting, such as `backups.keep`.
+pub(crate) fn rejects_setting(error: &Error, setting: &str) -> bool {
+    let Error::Rejected(rejected) = error else {
+        return false;
+    };
+    let rejected_setting = rejected.metadata.get("setting");
+    rejected_setting.is_some_and(|name| name == setting)
+}
+
 /// Exit code for a request that a server rejected with this gRPC status code and reason.
 fn exit_code_for(code: Code, reason: &Reason) -> CliExitCode {
     match code {

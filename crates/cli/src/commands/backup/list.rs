@@ -9,7 +9,7 @@ use quorid_lab::table::TextTable;
 use quorid_server::backup::names::Point;
 use serde_json::{Value, json};
 
-use super::{archive, scheduled::places};
+use super::archive;
 use crate::shared::{
     bucket::BucketOptions,
     context::Context,
@@ -57,7 +57,7 @@ async fn list_from_servers(args: ListArgs, context: &Context) -> CommandResult {
     let site = context.client.site().await?;
     let mut table = TextTable::new(&["server", "place", "backup", "time", "revision", "size"]);
     let mut rows = Vec::new();
-    for place in places(&site) {
+    for place in site.report.unwrap_or_default().places {
         for backup in &place.backups {
             let time = time_of_ms(backup.time_ms);
             table.row([

@@ -8,23 +8,23 @@ use std::{process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
+use quorid_admin::json::{self, Json};
 use quorid_api::proto::{
-    BackupPlace, BackupSettings, ChangeCertificatesRequest, ChangeSiteRequest, SealedCaKey,
-    SiteSettings,
+    BackupPlace, BackupStatus, ChangeCertificatesRequest, GetBackupsRequest, SealedCaKey,
+    StartBackupRequest, UpdateBackupsRequest,
 };
-use quorid_directory::{BucketRole, Time};
+use quorid_directory::Time;
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_frontend::backups::{LACKS_SECRET, archive_problem, recoverable_time_ms};
 use quorid_lab::table::TextTable;
-use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::{
     commands::cert::ca_key::{self, CaKeyOptions},
     shared::{
-        bucket::BucketOptions,
         context::Context,
-        errors::{Cause, CommandFailure, CommandResult},
+        errors::{Cause, CommandFailure, CommandResult, rejects_setting},
+        flags::Flags,
         options::ConnectionOptions,
         record::{now_ms, optional_time},
         run::{ClientArgs, NoArgs, client},
@@ -43,7 +43,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60 * 60);
 const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid backup show
-  quorid backup show --output json | jq -r .gap      empty if a backup would survive the loss of a host";
+  quorid backup show --output json | jq .warning     null if a backup would survive the loss of a host";
 
 const SET_EXAMPLES: &str = "\
 Examples:
@@ -75,29 +75,16 @@ pub(crate) enum BackupsCommand {
     Now(ClientArgs<NoArgs>),
 }
 
-/// Options that are left out keep their values.
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
-    /// Interval between backups
-    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
-    every_minutes: Option<u32>,
-    /// Number of backups to keep in each location
-    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
-    keep: Option<u32>,
+    #[command(flatten)]
+    flags: Flags<UpdateBackupsRequest>,
     /// Encrypt to this age public key instead of the current keys; can be repeated
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
     /// Encrypt to a new key instead of the current keys; the new key is shown only once
     #[arg(long)]
     new_key: bool,
-    /// Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid; '' for none
-    #[arg(long, value_name = "URL")]
-    bucket: Option<String>,
-    #[command(flatten)]
-    access: BucketOptions,
-    /// Save the settings without testing the bucket
-    #[arg(long)]
-    no_test: bool,
     #[command(flatten)]
     ca: CaKeyOptions,
     /// Change the backup key even though both the old backup key and the CA key are lost
@@ -109,7 +96,7 @@ impl BackupsCommand {
     pub(crate) fn run(self, connection: ConnectionOptions) -> ExitCode {
         match self {
             Self::Show(command) => client(connection, command, async |_, context| {
-                show(&context.client.site().await?, context)
+                show(&context.client.call(GetBackupsRequest {}).await?, context)
             }),
             Self::Set(command) => client(connection, *command, set),
             Self::Now(command) => {
@@ -120,34 +107,38 @@ impl BackupsCommand {
 }
 
 async fn set(args: SetArgs, context: &Context) -> CommandResult {
-    let secret = args.access.secret()?;
-    let site = context.client.site().await?;
+    let (mut request, mut given) = args.flags.read()?;
     let new_key = args.new_key.then(BackupPublicKey::generate);
-    let backups = merge_settings(&args, new_key.as_ref().map(|(public, _)| public), &site)?;
+    let new_public_key = new_key.as_ref().map(|(public, _)| public);
+    let recipients = args.recipients.iter().chain(new_public_key);
+    let recipients: Vec<_> = recipients.map(ToString::to_string).collect();
+    let changes_key = !recipients.is_empty();
 
     // Change the key in three steps, so that the current backup key always decrypts the CA key: add
     // copies of the CA key for the new recipients, change the settings, and drop the old copies.
     let mut new_ca_copies = Vec::new();
-    if new_key.is_some() || !args.recipients.is_empty() {
+    if changes_key {
         new_ca_copies =
-            add_ca_recipients(&args.ca, args.old_key_lost, &backups.recipients, context).await?;
+            add_ca_recipients(&args.ca, args.old_key_lost, &recipients, context).await?;
+        let backups = request.backups.get_or_insert_default();
+        backups.settings.get_or_insert_default().recipients = recipients;
+        given.paths.push("recipients".to_owned());
     }
-    let change = ChangeSiteRequest {
-        backups: Some(backups),
-        bucket_secret: secret.map_or_else(String::new, |secret| secret.to_string()),
-        skip_test: args.no_test,
-        ..ChangeSiteRequest::default()
-    };
+    request.update_mask = Some(given);
     let private = new_key.as_ref().map(|(_, private)| private.as_str());
-    let changed = context.client.change_site(change).await;
+    let changed = context.client.call(request).await;
     // After `Unavailable` the outcome is unknown, and this is the only copy of the private key.
     if let (Err(quorid_api::Error::Unavailable(_)), Some(private)) = (&changed, private) {
         context.out.warn(&format!(
             "the new key may be in use already, so save it: {private}"
         ));
     }
-    let saved = changed?.backups;
-    let json = json!({ "settings": saved, "backup_key": private });
+    let saved = changed.map_err(|error| {
+        let needs_key = !changes_key && rejects_setting(&error, "backups.recipients");
+        CommandFailure::from(error).hints(needs_key.then_some("--new-key, or --recipient AGE1..."))
+    })?;
+    let mut json = json::to_value(&saved);
+    json["backup_key"] = private.into();
     let text = private.map_or_else(String::new, |private| {
         format!("backup key  {private}\n            {KEY_ADVICE}\n")
     });
@@ -168,49 +159,6 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         ));
     }
     Ok(())
-}
-
-/// Merges the options and a newly generated key with the stored settings.
-fn merge_settings(
-    args: &SetArgs,
-    new_key: Option<&BackupPublicKey>,
-    site: &SiteSettings,
-) -> CommandResult<BackupSettings> {
-    let stored = site.backups.clone().unwrap_or_default();
-    let given_recipients = args.recipients.iter().chain(new_key);
-    let mut backups = BackupSettings {
-        recipients: given_recipients.map(ToString::to_string).collect(),
-        every_minutes: args.every_minutes.unwrap_or(stored.every_minutes),
-        keep: args.keep.unwrap_or(stored.keep),
-        // The addressing style depends on the URL, so keep it only if the URL is unchanged.
-        virtual_hosted: args.access.virtual_hosted
-            || (args.bucket.is_none() && stored.virtual_hosted),
-        bucket: args.bucket.clone().unwrap_or(stored.bucket),
-        region: args.access.region.clone().unwrap_or(stored.region),
-        access_key: stored.access_key,
-        role: stored.role,
-    };
-    // An access key and a role are alternatives, so giving one clears the other.
-    if args.access.access_key.is_some() || args.access.role.is_some() {
-        backups.access_key = args.access.access_key.clone().unwrap_or_default();
-        backups.role = args.access.role.map_or("", BucketRole::as_str).to_owned();
-    }
-    // No key was given, so keep the current ones. If none are stored, a bucket uses those of a
-    // server's backup directory.
-    if backups.recipients.is_empty() {
-        backups.recipients = if backups.bucket.is_empty() {
-            stored.recipients
-        } else {
-            quorid_admin::site::backups::recipients(site)
-        };
-    }
-    if backups.recipients.is_empty() && !backups.bucket.is_empty() {
-        return Err(
-            CommandFailure::usage("backups in a bucket must be encrypted")
-                .hint("--new-key, or --recipient AGE1..."),
-        );
-    }
-    Ok(backups)
 }
 
 /// Encrypts the cluster's CA key to the new backup keys too, so that both old and new keys work
@@ -273,60 +221,57 @@ async fn store_ca_key(ca_key: Vec<SealedCaKey>, context: &Context) -> CommandRes
 }
 
 async fn now(context: &Context) -> CommandResult {
-    let before = context.client.site().await?;
-    // Fail if there is nowhere to write to. `backup_gap` describes what the backups are missing.
-    if places(&before).is_empty() && bucket_url(&before).is_none() {
-        return Err(CommandFailure::usage(before.backup_gap)
+    let client = &context.client;
+    let before = client.call(GetBackupsRequest {}).await?;
+    // Fail if there is nowhere to write to. `warning` describes what the backups are missing.
+    if before.locations.is_empty() && bucket_url(&before).is_none() {
+        return Err(CommandFailure::usage(before.warning)
             .hint("quorid backup set --bucket URL, or quorid backup FILE"));
     }
-    let change = ChangeSiteRequest {
-        back_up_now: true,
-        ..ChangeSiteRequest::default()
-    };
-    let changed = context.client.change_site(change).await?;
     // Every place must now get a backup of `due_revision` or later. A server sets `tried_revision`
     // once it has tried, with or without success.
-    let due_revision = changed.backup_due_revision;
+    let due_revision = client
+        .call(StartBackupRequest::default())
+        .await?
+        .due_revision;
     let deadline = Instant::now() + WAIT_MAX;
-    let (site, is_finished) = loop {
+    let (status, is_finished) = loop {
         sleep(POLL_INTERVAL).await;
-        let site = context.client.site().await?;
-        let places = places(&site);
+        let status = client.call(GetBackupsRequest {}).await?;
+        let places = &status.locations;
         // A configured bucket is among the places only once a server reports on it.
         let is_reported = |bucket: &String| places.iter().any(|place| place.location == *bucket);
         let is_tried = |place: &BackupPlace| place.tried_revision >= due_revision;
-        let is_finished = bucket_url(&site).is_none_or(is_reported) && places.iter().all(is_tried);
+        let is_finished =
+            bucket_url(&status).is_none_or(is_reported) && places.iter().all(is_tried);
         if is_finished || Instant::now() >= deadline {
-            break (site, is_finished);
+            break (status, is_finished);
         }
     };
-    show(&site, context)?;
+    show(&status, context)?;
     let has_old_backup = |place: &BackupPlace| place.revision < due_revision;
-    if !is_finished || places(&site).iter().any(has_old_backup) {
+    if !is_finished || status.locations.iter().any(has_old_backup) {
         let why = "the backup failed in at least one location";
         return Err(CommandFailure::check_failed(Cause::CheckFailed, why));
     }
     Ok(())
 }
 
-fn bucket_url(site: &SiteSettings) -> Option<&String> {
-    Some(&site.backups.as_ref()?.bucket).filter(|bucket| !bucket.is_empty())
+fn bucket_url(status: &BackupStatus) -> Option<&String> {
+    Some(&status.settings.as_ref()?.bucket).filter(|bucket| !bucket.is_empty())
 }
 
-pub(super) fn places(site: &SiteSettings) -> &[BackupPlace] {
-    site.report.as_ref().map_or(&[], |report| &report.places)
-}
-
-fn show(site: &SiteSettings, context: &Context) -> CommandResult {
+fn show(status: &BackupStatus, context: &Context) -> CommandResult {
+    let places = &status.locations;
     let mut table = TextTable::new(&[
         "server",
-        "place",
+        "location",
         "last backup",
         "size",
         "every",
         "recoverable until",
     ]);
-    for place in places(site) {
+    for place in places {
         let name = format!("{}: {}", place.server, place.location);
         let warn = |problem: &str| context.out.warn(&format!("{name}: {problem}"));
         if !place.error.is_empty() {
@@ -351,21 +296,18 @@ fn show(site: &SiteSettings, context: &Context) -> CommandResult {
     }
     let is_unarchived =
         |place: &BackupPlace| !place.recipients.is_empty() && place.archive.is_none();
-    if !context.out.is_json() && !places(site).is_empty() && places(site).iter().all(is_unarchived)
-    {
+    if !context.out.is_json() && !places.is_empty() && places.iter().all(is_unarchived) {
         context.out.note("changes since the last backup are not archived; try: quorid cluster settings --set log_archive=1");
     }
-    let json = json!({ "settings": site.backups, "places": places(site), "gap": site.backup_gap });
-    // `backup_gap` says why the backups would not survive the loss of a host, or is empty.
-    let verdict = match site.backup_gap.as_str() {
+    let verdict = match status.warning.as_str() {
         "" => "a recent backup that includes the keys was verified, and would survive the loss of a host"
             .to_owned(),
         gap => format!("MISSING: {}", escape(gap)),
     };
-    let table = if places(site).is_empty() {
+    let table = if places.is_empty() {
         String::new()
     } else {
         format!("{table}\n\n")
     };
-    context.out.result(&json, table + &verdict)
+    context.show(&Json(status), table + &verdict)
 }

@@ -8,16 +8,19 @@ use std::{
 };
 
 use clap::Args;
-use quorid_api::proto::ChangeCertificatesRequest;
+use quorid_admin::site::acme::inherited;
+use quorid_api::proto::{AcmeSettings, ChangeCertificatesRequest};
 use quorid_frontend::certificates::check_acme;
 use quorid_oidc::OidcIssuerUrl;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    commands::acme::AcmeOptions,
+    commands::acme::ask_for_consent,
     shared::{
-        errors::{CommandFailure, CommandResult},
+        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+        files::read_file,
         installation::{DOMAIN_HEADING, keepalived::FloatingIp},
+        password,
         terminal::CliOutputWriter,
     },
 };
@@ -64,23 +67,14 @@ impl HttpsOptions {
     pub(super) fn request(
         &self,
         url: Option<&OidcIssuerUrl>,
-        stored: Option<quorid_api::proto::AcmeSettings>,
+        stored: Option<AcmeSettings>,
     ) -> CommandResult<ChangeCertificatesRequest> {
         if !self.acme {
             return Ok(ChangeCertificatesRequest::default());
         }
         let url = url
             .ok_or_else(|| CommandFailure::usage("--acme needs a public URL").hint("--url URL"))?;
-        let options = AcmeOptions {
-            agree_tos: self.agree_tos,
-            email: self.acme_email.clone(),
-            directory: self.acme_directory.clone(),
-            root: self.acme_root.clone(),
-            eab_id: self.acme_eab_id.clone(),
-            eab_key_file: self.acme_eab_key_file.clone(),
-            profile: self.acme_profile.clone(),
-        };
-        let request = options.request(stored)?;
+        let request = self.acme_request(stored.unwrap_or_default())?;
         let settings = request.acme.clone().unwrap_or_default();
         check_acme(url.host(), &settings, &request.eab_key)
             .map_err(|error| CommandFailure::usage(error.to_string()))?;
@@ -95,6 +89,34 @@ impl HttpsOptions {
             ));
         }
         Ok(request)
+    }
+
+    /// Merges the options with the settings of a backup, because no server runs yet.
+    fn acme_request(&self, stored: AcmeSettings) -> CommandResult<ChangeCertificatesRequest> {
+        let directory = self.acme_directory.as_ref().unwrap_or(&stored.directory);
+        let mut settings = inherited(stored.clone(), directory);
+        settings.email = self.acme_email.clone().unwrap_or(settings.email);
+        settings.eab_id = self.acme_eab_id.clone().unwrap_or(settings.eab_id);
+        settings.profile = self.acme_profile.clone().unwrap_or(settings.profile);
+        if let Some(path) = &self.acme_root {
+            settings.root = read_file(path).or_cannot_read(path.display())?;
+            if settings.root.trim().is_empty() {
+                return Err(CommandFailure::input(
+                    "the ACME root certificate file is empty",
+                ));
+            }
+        }
+        let eab_key = password::from_optional_file(self.acme_eab_key_file.as_deref())?;
+        let is_new_ca = settings.directory != stored.directory;
+        if is_new_ca && !self.agree_tos {
+            ask_for_consent(&settings.directory)?;
+        }
+        Ok(ChangeCertificatesRequest {
+            acme: Some(settings),
+            eab_key: eab_key.map_or_else(String::new, |key| key.reveal().to_owned()),
+            agree_tos: is_new_ca,
+            ..ChangeCertificatesRequest::default()
+        })
     }
 
     /// Returns the floating IP, if one is given. Fails if this host cannot use it.

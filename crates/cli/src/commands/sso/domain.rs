@@ -1,17 +1,15 @@
 //! Changing the domain: the confirmation for `quorid sso init --replace`, and `quorid sso
 //! reinvite`.
-//!
-//! Passkeys work only on the domain for which they were created. A user is *stranded* if none of
-//! their passkeys works on the new domain, and *locked out* if they also have neither an
-//! authenticator app nor recovery codes.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use clap::Args;
-use quorid_admin::site::domain::StrandedUsers;
-use quorid_api::Error;
+use quorid_admin::{abbreviate, json::Json};
+use quorid_api::{
+    Error,
+    proto::{GetDomainImpactRequest, Reinvitation, ReinviteRequest, SetIssuerRequest},
+};
 use quorid_oidc::OidcIssuerUrl;
-use serde_json::json;
 use tokio::{net::lookup_host, time::timeout};
 
 use crate::shared::{
@@ -33,6 +31,8 @@ previous domain. Pending invitations are resent with the new domain. The exit co
 invited.";
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Maximum number of users that the confirmation names.
+const NAMES_MAX: usize = 5;
 
 #[derive(Args, Debug)]
 pub(crate) struct ReinviteArgs {
@@ -44,8 +44,8 @@ pub(crate) struct ReinviteArgs {
 }
 
 /// Reports the consequences of a new issuer, and asks for confirmation on a terminal. Returns the
-/// number of users to reinvite, or `None` if no existing issuer is being replaced. A dry run always
-/// reports, even if the issuer stays the same, and never asks. `yes` is the option `--yes`.
+/// number of users to reinvite, or `None` if no existing issuer is being replaced. A dry run never
+/// asks. `yes` is the option `--yes`.
 pub(super) async fn confirm(
     url: &str,
     dry_run: bool,
@@ -58,37 +58,36 @@ pub(super) async fn confirm(
         Err(Error::Rejected(_)) if !dry_run => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let new = OidcIssuerUrl::normalize(url).ok();
-    let is_different = |new: &OidcIssuerUrl| new.as_str() != current_issuer;
-    let replaces_issuer = !current_issuer.is_empty() && new.as_ref().is_some_and(is_different);
-    if !dry_run && !replaces_issuer {
+    if !dry_run && current_issuer.is_empty() {
         return Ok(None);
     }
-    let stranded = StrandedUsers::find(url, &context.client).await?;
-    context.out.warn_all(stranded.warnings());
+    let request = SetIssuerRequest {
+        issuer: url.to_owned(),
+        former_issuer: current_issuer.clone(),
+        dry_run: true,
+    };
+    let preview = context.client.call(request).await?;
+    if !dry_run && preview.issuer == current_issuer {
+        return Ok(None);
+    }
+    context.out.warn_all(&preview.warnings);
     let should_prompt = !yes && can_ask();
-    if let Some(new) = new
+    if let Ok(new) = OidcIssuerUrl::normalize(url)
         && (dry_run || should_prompt)
     {
         warn_if_unresolved(&new, context).await;
     }
-    let locked_out: Vec<_> = stranded
-        .locked_out
-        .iter()
-        .map(|user| &user.login_name)
-        .collect();
+    let impact = preview.impact.clone().unwrap_or_default();
+    let locked_out = impact.locked_out.len();
     // Users without a password cannot log in with an authenticator app or recovery codes either.
-    let anyone_loses_access = !locked_out.is_empty() || !stranded.without_password.is_empty();
+    let anyone_loses_access = locked_out > 0 || !impact.without_password.is_empty();
     if dry_run {
-        // `others` counts the stranded users who are not locked out.
-        let json = json!({ "dry_run": true, "locked_out": locked_out, "others": stranded.others });
-        let count = locked_out.len();
-        let text = format!("would change the public URL; users locked out: {count}");
-        context.out.result(&json, text)?;
+        let text = format!("would change the public URL; users locked out: {locked_out}");
+        context.out.result(&Json(&preview), text)?;
     } else if should_prompt && anyone_loses_access {
         terminal::confirm("Change the public URL?".to_owned(), "nothing was changed").await?;
     }
-    Ok(Some(locked_out.len() + stranded.invitations.len()))
+    Ok(Some(locked_out + impact.invited.len()))
 }
 
 async fn warn_if_unresolved(issuer: &OidcIssuerUrl, context: &Context) {
@@ -101,58 +100,56 @@ async fn warn_if_unresolved(issuer: &OidcIssuerUrl, context: &Context) {
 }
 
 pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandResult {
-    let issuer = context.client.sso().await?.issuer;
-    if issuer.is_empty() {
+    let client = &context.client;
+    if client.sso().await?.issuer.is_empty() {
         return Err(CommandFailure::usage("single sign-on is not set up"));
     }
-    let stranded = StrandedUsers::find(&issuer, &context.client).await?;
-    if stranded.locked_out.is_empty() && stranded.invitations.is_empty() {
+    let impact = client.call(GetDomainImpactRequest {}).await?;
+    if impact.locked_out.is_empty() && impact.invited.is_empty() {
         context
             .out
             .note("no users are locked out by a domain change, and no invitations link to a previous domain");
         return Ok(());
     }
-    if !args.dry_run && !stranded.locked_out.is_empty() {
-        let consequence = format!(
-            "these users will lose their passkeys and passwords: {}",
-            stranded.names()
-        );
-        args.confirmation.require(&consequence, context).await?;
-    }
-    let mut failed_count = 0;
-    let mut report = |name: &str, invited: Result<(), String>| -> CommandResult {
-        let text = match &invited {
-            Ok(()) if args.dry_run => format!("would invite {name}"),
-            Ok(()) => format!("invited {name}"),
-            Err(why) => format!("{name} was not invited: {why}"),
-        };
-        let error = invited.as_ref().err().map_or("", String::as_str);
-        let json = json!({ "login_name": name, "dry_run": args.dry_run, "error": error });
-        context.out.result(&json, escape(&text))?;
-        if invited.is_err() {
-            failed_count += 1;
-        }
-        Ok(())
-    };
     if args.dry_run {
-        for user in &stranded.locked_out {
-            report(&user.login_name, Ok(()))?;
-        }
-        for invitation in &stranded.invitations {
-            report(&invitation.login_name, Ok(()))?;
+        for login_name in impact.locked_out.into_iter().chain(impact.invited) {
+            let text = format!("would invite {}", escape(&login_name));
+            let user = Reinvitation {
+                login_name,
+                error: String::new(),
+            };
+            context.out.result(&Json(&user), text)?;
         }
         return Ok(());
     }
-    for user in &stranded.locked_out {
-        // The inner error concerns only this user. The outer one ends the command.
-        let invited = user.invite_again(&context.client).await?;
-        report(&user.login_name, invited.map_err(|why| why.to_string()))?;
+    if !impact.locked_out.is_empty() {
+        let consequence = format!(
+            "these users will lose their passkeys and passwords: {}",
+            abbreviate(&impact.locked_out, NAMES_MAX)
+        );
+        args.confirmation.require(&consequence, context).await?;
     }
-    for resent in stranded.resend_invitations(&context.client).await? {
-        report(&resent.login_name, resent.sent)?;
+    let mut failed = BTreeSet::new();
+    loop {
+        let response = client.call(ReinviteRequest::default()).await?;
+        for user in &response.users {
+            let name = &user.login_name;
+            let text = if user.error.is_empty() {
+                format!("invited {name}")
+            } else if failed.insert(name.clone()) {
+                format!("{name} was not invited: {}", user.error)
+            } else {
+                // Each call tries this user again.
+                continue;
+            };
+            context.out.result(&Json(user), escape(&text))?;
+        }
+        if response.remaining == 0 {
+            break;
+        }
     }
-    if failed_count > 0 {
-        let why = format!("{failed_count} could not be invited");
+    if !failed.is_empty() {
+        let why = format!("{} could not be invited", failed.len());
         let failure = CommandFailure::partly_done(Cause::CheckFailed, why);
         return Err(failure.hint("quorid mfa reset NAME --link, then give the link to the user"));
     }

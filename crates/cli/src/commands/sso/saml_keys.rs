@@ -3,8 +3,10 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_admin::site::saml_keys::check_removal;
-use quorid_api::ChangeSsoRequest;
+use quorid_api::{
+    Error, Reason,
+    proto::{CreateSamlKeysRequest, DeleteSamlKeyRequest},
+};
 use quorid_directory::SsoConfiguration;
 
 use super::show;
@@ -53,20 +55,26 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
             CommandFailure::usage("a second SAML key already exists").hint("quorid sso show")
         );
     }
-    let change = ChangeSsoRequest {
-        // Ask for one more key than there is; the servers generate the missing one.
-        saml_keys_min: if count == 0 { 1 } else { 2 },
-        ..ChangeSsoRequest::default()
+    let request = CreateSamlKeysRequest {
+        count: if count == 0 { 1 } else { 2 },
     };
-    show(&context.client.change_sso(change).await?, context)
+    show(&context.client.call(request).await?, context)
 }
 
 async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResult {
-    let client = &context.client;
-    check_removal(&id, client).await?;
-    let change = ChangeSsoRequest {
-        remove_saml_key: id,
-        ..ChangeSsoRequest::default()
+    let request = DeleteSamlKeyRequest {
+        id,
+        request_id: String::new(),
     };
-    show(&client.change_sso(change).await?, context)
+    match context.client.call(request).await {
+        Ok(()) => show(&context.client.sso().await?, context),
+        Err(Error::Rejected(why))
+            if matches!(why.reason, Reason::InvalidValue | Reason::KeyNotFound) =>
+        {
+            Err(CommandFailure::usage(why.message)
+                .hint("quorid sso show, which lists the keys")
+                .hint("quorid app modify NAME --saml-key ID, which switches an app to another key"))
+        }
+        Err(error) => Err(error.into()),
+    }
 }
