@@ -15,7 +15,6 @@ use quorid_directory::{
     access::OpenTo, is_true,
 };
 use quorid_formats::SERVICE;
-use serde::Serialize;
 
 use crate::{
     Result,
@@ -42,7 +41,7 @@ pub enum Scope {
 }
 
 /// User whose logins a requirement changes.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AffectedUser {
     /// Name of the account.
     pub login_name: String,

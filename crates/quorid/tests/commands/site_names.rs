@@ -92,8 +92,8 @@ async fn commands_for_apps_and_factors_use_the_built_in_attributes() {
     };
     let required = json("mfa require --app git --yes");
     assert_eq!(
-        required["persons"],
-        json!([{"login_name": "ana", "has_second_factor": false}])
+        required["impact"]["users"],
+        json!([{"username": "ana", "has_mfa": false}])
     );
     let stored = &directory.lookup("git")["attributes"];
     assert_eq!(stored["quorid_needs_second_factor"], json!(["true"]));

@@ -127,21 +127,9 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
     let output = admin.output(&enable_leases).await;
     assert!(output.status.success(), "{output:?}");
     let users = Users::set_up(&cluster, admin, STEPS.len() + ROLLBACK_OF_ALL.len() + 2).await;
-    // The new CLI changes policies while all servers still run the released version.
+    // The new CLI shows single sign-on while all servers still run the released version.
     let new_cli = AdminCliTestRunner::new(Path::new(program()), &cluster, PATIENCE);
-    for action in [&["require", "--yes"][..], &["waive"][..]] {
-        let command = [
-            &["mfa"][..],
-            action,
-            &["--app", "notes", "--reauthenticate"][..],
-        ]
-        .concat();
-        assert_eq!(
-            new_cli.succeed(&command).await["changed"],
-            true,
-            "{command:?}"
-        );
-    }
+    assert_eq!(new_cli.succeed(&["sso", "show"]).await["ready"], true);
     let mut upgrade = ClusterUpgradeTest {
         workload: RunningTestWorkload::start(clients(&cluster, CLIENTS), 11),
         commands: BackgroundCliTestClients::start(commands),

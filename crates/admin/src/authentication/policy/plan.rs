@@ -1,19 +1,14 @@
-//! Sets or removes a policy, for the API, the console and the CLI.
-//!
-//! It does not call `SetPolicy` or `RemovePolicy`, because the CLI must work with servers of 0.5.
+//! Sets or removes a policy, for the API and the console.
 
 use quorid_api::{
-    AccountName, AttributeEdit, Client, GroupName, MemberChanges, Read, SettingChange,
-    UpdateAccount, UpdateGroup,
+    AccountName, AttributeEdit, Client, GroupName, Read, SettingChange, UpdateAccount, UpdateGroup,
 };
 use quorid_directory::{DirectorySetting, LoginRequirement, RequestId};
 use uuid::Uuid;
 
 use super::{PolicyError, can_hold};
 use crate::{
-    Error, Result,
-    apps::stored::to_service,
-    authentication::requirement::{self, Impact, WITHOUT_SSO},
+    Error, Result, apps::stored::to_service, authentication::requirement::WITHOUT_SSO,
     model::names::Names,
 };
 
@@ -82,20 +77,6 @@ impl Plan {
             is_set,
             names,
         })
-    }
-
-    /// Reads whose logins the policy changes.
-    pub async fn impact(&self, client: &Client) -> Result<Impact> {
-        let scope = match &self.scope {
-            Scope::Everybody => requirement::Scope::Everybody,
-            Scope::Roles => requirement::Scope::Roles,
-            Scope::Group(name) => {
-                let name = GroupName::Name(name.clone());
-                requirement::Scope::Group(Some(name), MemberChanges::default())
-            }
-            Scope::App(name) => requirement::Scope::App(AccountName::Login(name.clone())),
-        };
-        Ok(Impact::read(client, self.requirement, &scope).await?)
     }
 
     /// Sets the policy if `is_required`, or else removes it. Supports dry runs.

@@ -1,18 +1,19 @@
 //! `quorid mfa require` and `quorid mfa waive`: set and remove login requirements.
 
 use clap::{ArgGroup, Args};
-use quorid_admin::authentication::{
-    policy::plan::{Plan, Scope, check_sso},
-    requirement::Impact,
+use quorid_admin::{authentication::policy::plan::check_sso, json::Json};
+use quorid_api::{
+    Error, Reason,
+    proto::{
+        PolicyChange, PolicyImpact, RemovePolicyRequest, SetPolicyRequest,
+        policy::{Requirement, Scope},
+    },
 };
-use quorid_api::Client;
-use quorid_directory::LoginRequirement;
 use quorid_lab::table::TextTable;
-use serde_json::{Value, json};
 
 use crate::shared::{
     context::Context,
-    errors::CommandResult,
+    errors::{CommandFailure, CommandResult},
     record::yes_or_no,
     terminal::{confirm, escape},
 };
@@ -53,110 +54,107 @@ pub(crate) struct RequireLoginArgs {
 }
 
 impl RequirementOptions {
-    async fn plan(&self, client: &Client) -> CommandResult<Plan> {
+    fn request(&self, dry_run: bool) -> SetPolicyRequest {
         let requirement = if self.fresh_login {
-            LoginRequirement::FreshLogin
+            Requirement::Reauthentication
         } else {
-            LoginRequirement::SecondFactor
+            Requirement::Mfa
         };
         let scope = match (&self.group, &self.app) {
-            (Some(group), _) => Scope::Group(group.clone()),
-            (None, Some(app)) => Scope::App(app.clone()),
+            (Some(_), _) => Scope::Group,
+            (None, Some(_)) => Scope::App,
             (None, None) if self.everybody => Scope::Everybody,
             (None, None) => Scope::Roles,
         };
-        Ok(Plan::read(client, requirement, scope).await?)
+        SetPolicyRequest {
+            requirement: requirement.into(),
+            scope: scope.into(),
+            name: self.group.clone().or(self.app.clone()).unwrap_or_default(),
+            dry_run,
+            request_id: String::new(),
+        }
+    }
+
+    /// Describes the policy, as in `MFA for the group staff`.
+    fn description(&self) -> String {
+        let what = if self.fresh_login {
+            "re-authentication"
+        } else {
+            "MFA"
+        };
+        match (&self.group, &self.app) {
+            (Some(name), _) => format!("{what} for the group {name}"),
+            (None, Some(name)) => format!("{what} for the app {name}"),
+            (None, None) if self.everybody => format!("{what} for all users"),
+            (None, None) => format!("{what} for all users with a role"),
+        }
+    }
+
+    fn report(&self, done: &str, change: &PolicyChange, context: &Context) -> CommandResult {
+        let text = format!("{done} {}", escape(&self.description()));
+        context.show(&Json(change), text)
     }
 }
 
 pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> CommandResult {
     let client = &context.client;
-    let dry_run = args.requirement.dry_run;
+    let options = &args.requirement;
     check_sso(client).await?;
-    let plan = args.requirement.plan(client).await?;
-    let affected = plan.impact(client).await?;
-    if !context.out.is_json() && !affected.users.is_empty() {
-        context.out.line(users_table(&affected))?;
+    let mut change = client.call(options.request(true)).await.map_err(failure)?;
+    let impact = change.impact.clone().unwrap_or_default();
+    if !context.out.is_json() && impact.user_count > 0 {
+        context.out.line(users_table(&impact))?;
     }
-    context.out.warn_all(affected.warnings());
-    if !plan.is_set {
-        let needs_confirmation = !dry_run && !args.yes && !affected.users.is_empty();
-        if needs_confirmation {
-            let question = format!("Require {}?", description(&plan));
+    context.out.warn_all(&impact.warnings);
+    if change.changed && !options.dry_run {
+        if !args.yes && impact.user_count > 0 {
+            let question = format!("Require {}?", options.description());
             let refusal =
                 "nothing was changed: the requirement affects users, so it needs confirmation";
             confirm(question, refusal).await?;
         }
-        plan.change(&context.client(dry_run), true, None).await?;
+        change.changed = client.call(options.request(false)).await?.changed;
     }
-    let mut json = to_json(&plan, true, dry_run, client);
-    json["persons"] = json!(affected.users);
-    json["tokens_needed"] = affected.need_tokens().into();
-    let done = match (plan.is_set, dry_run) {
-        (true, _) => "already required:",
-        (false, true) => "would require",
-        (false, false) => "required",
+    let done = match (change.changed, options.dry_run) {
+        (false, _) => "already required:",
+        (true, true) => "would require",
+        (true, false) => "required",
     };
-    let text = format!("{done} {}", escape(&description(&plan)));
-    context.out.result(&json, text)
+    options.report(done, &change, context)
 }
 
-pub(super) async fn waive(args: RequirementOptions, context: &Context) -> CommandResult {
-    let plan = args.plan(&context.client).await?;
-    if plan.is_set {
-        plan.change(&context.client(args.dry_run), false, None)
-            .await?;
-    }
-    let json = to_json(&plan, false, args.dry_run, &context.client);
-    let done = match (plan.is_set, args.dry_run) {
+pub(super) async fn waive(options: RequirementOptions, context: &Context) -> CommandResult {
+    let policy = options.request(options.dry_run);
+    let request = RemovePolicyRequest {
+        requirement: policy.requirement,
+        scope: policy.scope,
+        name: policy.name,
+        dry_run: policy.dry_run,
+        request_id: policy.request_id,
+    };
+    let change = context.client.call(request).await.map_err(failure)?;
+    let done = match (change.changed, options.dry_run) {
         (false, _) => "not required:",
         (true, true) => "would waive",
         (true, false) => "waived",
     };
-    let text = format!("{done} {}", escape(&description(&plan)));
-    context.out.result(&json, text)
+    options.report(done, &change, context)
 }
 
-fn users_table(affected: &Impact) -> String {
+/// Reports an invalid target, such as a user in `--app`, as a usage error.
+fn failure(error: Error) -> CommandFailure {
+    if let Error::Rejected(why) = &error
+        && why.reason == Reason::InvalidValue
+    {
+        return CommandFailure::usage(&why.message).hint("quorid app list");
+    }
+    error.into()
+}
+
+fn users_table(impact: &PolicyImpact) -> String {
     let mut table = TextTable::new(&["affected user", "has MFA"]);
-    for user in &affected.users {
-        table.row([&*user.login_name, yes_or_no(user.has_second_factor)]);
+    for user in &impact.users {
+        table.row([&*user.login_name, yes_or_no(user.has_mfa)]);
     }
     table.to_string()
-}
-
-/// Describes a policy, as in `MFA for the group staff`.
-fn description(plan: &Plan) -> String {
-    let what = match plan.requirement {
-        LoginRequirement::SecondFactor => "MFA",
-        LoginRequirement::FreshLogin => "re-authentication",
-    };
-    match &plan.scope {
-        Scope::Group(name) => format!("{what} for the group {name}"),
-        Scope::App(name) => format!("{what} for the app {name}"),
-        Scope::Roles => format!("{what} for all users with a role"),
-        Scope::Everybody => format!("{what} for all users"),
-    }
-}
-
-/// JSON output after the policy was set or removed.
-fn to_json(plan: &Plan, is_required: bool, dry_run: bool, client: &Client) -> Value {
-    let (kind, name) = match &plan.scope {
-        Scope::Group(name) => ("group", name.as_str()),
-        Scope::App(name) => ("app", name.as_str()),
-        Scope::Roles => ("roles", ""),
-        Scope::Everybody => ("everybody", ""),
-    };
-    json!({
-        "requirement": match plan.requirement {
-            LoginRequirement::SecondFactor => "second_factor",
-            LoginRequirement::FreshLogin => "fresh_login",
-        },
-        "of": kind,
-        "name": name,
-        "required": is_required,
-        "changed": is_required != plan.is_set,
-        "dry_run": dry_run,
-        "revision": client.session_revision(),
-    })
 }

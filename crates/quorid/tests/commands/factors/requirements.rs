@@ -38,10 +38,11 @@ fn affected(directory: &CliTestCluster, options: &str) -> String {
         directory,
         &words(&format!("mfa require {options} --dry-run")),
     );
-    let users = planned["persons"].as_array().expect("a list").iter();
-    let names: Vec<_> = users
-        .filter_map(|user| user["login_name"].as_str())
-        .collect();
+    let users = planned["impact"]["users"]
+        .as_array()
+        .expect("a list")
+        .iter();
+    let names: Vec<_> = users.filter_map(|user| user["username"].as_str()).collect();
     names.join(" ")
 }
 
