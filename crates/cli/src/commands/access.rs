@@ -4,14 +4,17 @@ use std::{path::PathBuf, pin::pin, time::SystemTime};
 
 use clap::Args;
 use futures_util::TryStreamExt as _;
+use prost::{Message, Name};
 use prost_types::Timestamp;
-use quorid_admin::apps::access::{Query, Table, gaps};
+use quorid_admin::{
+    apps::access::{Query, Table, gaps},
+    json::Json,
+};
 use quorid_api::{
     AccountName, GroupName,
     proto::{AccessPage, AccessQuery, ListAccessChangesRequest, ListAccessRequest},
 };
 use quorid_lab::table::TextTable;
-use serde::Serialize;
 
 use crate::shared::{
     context::Context,
@@ -155,13 +158,13 @@ async fn stream(query: Query, context: &Context) -> CommandResult {
     context.out.flush()
 }
 
-fn print_page(
-    rows: &[impl Serialize],
+fn print_page<M: Message + Name + 'static>(
+    rows: &[M],
     page: Option<&AccessPage>,
     context: &Context,
 ) -> CommandResult {
     context.out.warn_all(page.into_iter().flat_map(gaps));
-    rows.iter().try_for_each(|row| context.out.json(row))
+    rows.iter().try_for_each(|row| context.out.json(&Json(row)))
 }
 
 fn parse_start(text: &str) -> Result<Timestamp, &'static str> {

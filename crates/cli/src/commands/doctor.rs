@@ -1,6 +1,7 @@
 //! `quorid doctor`: says what would break if a host were lost.
 
-use serde_json::json;
+use quorid_admin::json::Json;
+use quorid_api::proto::RunChecksResponse;
 
 use crate::shared::{
     context::Context,
@@ -37,12 +38,11 @@ pub(crate) async fn run(_: NoArgs, context: &Context) -> CommandResult {
             lines.push(format!("{:<27} fix: {}", "", escape(&check.fix)));
         }
     }
-    context.out.result(
-        &json!({ "healthy": problems == 0, "checks": checks }),
-        lines.join("\n"),
-    )?;
+    let count = checks.len();
+    let response = RunChecksResponse { checks };
+    context.out.result(&Json(&response), lines.join("\n"))?;
     if problems > 0 {
-        let why = format!("{problems} of {} checks found a problem", checks.len());
+        let why = format!("{problems} of {count} checks found a problem");
         return Err(CommandFailure::check_failed(Cause::CheckFailed, why));
     }
     Ok(())

@@ -38,7 +38,7 @@ const LIST_EXAMPLES: &str = "\
 Examples:
   quorid invitation list                     all pending invitations
   quorid invitation list --state failed
-  quorid invitation list --output json | jq -r 'select(.state == \"expired\").login_name'";
+  quorid invitation list --output json | jq -r 'select(.state == \"expired\").username'";
 
 const CANCEL_EXAMPLES: &str = "\
 Examples:

@@ -1,12 +1,12 @@
 //! `quorid logins`: shows the recent logins of an account or of all, or counts them.
 
-use std::collections::BTreeSet;
-
 use clap::Args;
 use futures_util::TryStreamExt as _;
-use quorid_api::{CountLoginsResponse, ListLoginsResponse, LoginEntry};
+use quorid_admin::json::Json;
+use quorid_api::{
+    CountLoginsResponse, ListLoginsResponse, LoginEntry, proto::ListAllLoginsResponse,
+};
 use quorid_lab::table::TextTable;
-use serde_json::{Value, json};
 
 use crate::shared::{
     consistency::ConsistencyOptions,
@@ -21,11 +21,11 @@ Examples:
   quorid logins ana                  why can't ana log in?
   quorid logins                      logins and failures in each of the last 24 hours
   quorid logins --all --failed       failed logins of all accounts
-  quorid logins ana --output json | jq '.logins[] | select(.failure != \"\")'
+  quorid logins ana --output json | jq '.logins[] | select(.failure)'
 
 Servers keep login history for 7 days. The audit log is the complete record.";
 
-const COLUMNS: [&str; 6] = ["last time", "count", "result", "method", "at", "address"];
+const COLUMNS: [&str; 6] = ["last time", "count", "result", "method", "at", "IP address"];
 
 #[derive(Args, Debug)]
 pub(crate) struct LoginsArgs {
@@ -61,42 +61,30 @@ fn show_logins(response: &ListLoginsResponse, context: &Context) -> CommandResul
         .logins
         .iter()
         .for_each(|entry| table.row(cells(entry)));
-    let logins: Vec<_> = response.logins.iter().map(to_json).collect();
-    let text = if logins.is_empty() {
+    let text = if response.logins.is_empty() {
         format!("{} has no recent logins", escape(&response.login_name))
     } else {
         table.to_string()
     };
-    let json = json!({
-        "login_name": response.login_name,
-        "logins": logins,
-        "missing_servers": response.missing_servers,
-    });
-    context.out.result(&json, text)
+    context.out.result(&Json(response), text)
 }
 
 async fn show_all(only_failed: bool, context: &Context) -> CommandResult {
     let pages: Vec<_> = context.client.all_logins(only_failed).try_collect().await?;
-    let missing: BTreeSet<_> = pages
-        .iter()
-        .flat_map(|page| page.missing_servers.clone())
-        .collect();
-    let missing: Vec<_> = missing.into_iter().collect();
-    warn_about_missing_servers(&missing, context);
-    let mut table = TextTable::new(&[&["account"][..], &COLUMNS].concat());
-    let mut logins = Vec::new();
-    for login in pages.into_iter().flat_map(|page| page.logins) {
-        let entry = login.entry.unwrap_or_default();
-        let mut json = to_json(&entry);
-        json["account_id"] = json!(login.account_id);
-        json["login_name"] = json!(login.login_name);
-        logins.push(json);
-        table.row([login.login_name].into_iter().chain(cells(&entry)));
+    let mut all = ListAllLoginsResponse::default();
+    for page in pages {
+        all.logins.extend(page.logins);
+        all.missing_servers.extend(page.missing_servers);
     }
-    context.out.result(
-        &json!({"logins": logins, "missing_servers": missing}),
-        table.to_string(),
-    )
+    all.missing_servers.sort();
+    all.missing_servers.dedup();
+    warn_about_missing_servers(&all.missing_servers, context);
+    let mut table = TextTable::new(&[&["username"][..], &COLUMNS].concat());
+    for login in &all.logins {
+        let entry = login.entry.clone().unwrap_or_default();
+        table.row([login.login_name.clone()].into_iter().chain(cells(&entry)));
+    }
+    context.out.result(&Json(&all), table.to_string())
 }
 
 fn cells(entry: &LoginEntry) -> [String; COLUMNS.len()] {
@@ -110,35 +98,17 @@ fn cells(entry: &LoginEntry) -> [String; COLUMNS.len()] {
     ]
 }
 
-fn to_json(entry: &LoginEntry) -> Value {
-    json!({
-        "first_time": time(entry.first_time),
-        "last_time": time(entry.last_time),
-        "count": entry.count,
-        "address": entry.address,
-        "way": entry.way,
-        "interface": entry.interface,
-        "app": entry.app,
-        "failure": entry.failure,
-    })
-}
-
 fn show_hours(response: &CountLoginsResponse, context: &Context) -> CommandResult {
     warn_about_missing_servers(&response.missing_servers, context);
     let mut table = TextTable::new(&["hour", "succeeded", "failed"]);
-    let mut hours = Vec::new();
     for hour in &response.hours {
-        let start = time(hour.start_time);
         table.row([
-            start.as_str(),
-            &hour.succeeded.to_string(),
-            &hour.failed.to_string(),
+            time(hour.start_time),
+            hour.succeeded.to_string(),
+            hour.failed.to_string(),
         ]);
-        hours
-            .push(json!({"start_time": start, "succeeded": hour.succeeded, "failed": hour.failed}));
     }
-    let json = json!({"hours": hours, "missing_servers": response.missing_servers});
-    context.out.result(&json, table.to_string())
+    context.out.result(&Json(response), table.to_string())
 }
 
 /// Each server keeps its own recent logins, so the result is incomplete if some did not respond.

@@ -5,9 +5,9 @@ mod require;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use quorid_admin::json::{self, Json};
 use quorid_api::{ListFactorsResponse, NewPasswordLink};
 use quorid_lab::table::TextTable;
-use serde_json::{Value, json};
 
 use crate::commands::user::password_link;
 use crate::shared::{
@@ -107,38 +107,7 @@ async fn list(args: ListFactorsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let account = context.user_at(&args.account, read).await?;
     let response = context.client.list_factors(&account, read).await?;
-    let json = factors_json(&response, context.client.session_revision());
-    context.out.result(&json, factors_text(&response))
-}
-
-fn factors_json(response: &ListFactorsResponse, revision: u64) -> Value {
-    let factors = response.factors.iter().map(|factor| {
-        json!({
-            "id": factor.id,
-            "kind": factor.kind,
-            "label": factor.label,
-            "host": factor.host,
-            "create_time": time(factor.create_time),
-            "last_use_time": time(factor.last_use_time),
-        })
-    });
-    let devices = response.devices.iter().map(|device| {
-        json!({
-            "id": device.id,
-            "label": device.label,
-            "create_time": time(device.create_time),
-            "last_use_time": time(device.last_use_time),
-        })
-    });
-    json!({
-        "login_name": response.login_name,
-        "factors": factors.collect::<Vec<_>>(),
-        "recovery_codes_left": response.recovery_codes_left,
-        "codes_unlock_time": time(response.codes_unlock_time),
-        "devices": devices.collect::<Vec<_>>(),
-        "required": response.required,
-        "revision": revision,
-    })
+    context.show(&Json(&response), factors_text(&response))
 }
 
 fn factors_text(response: &ListFactorsResponse) -> String {
@@ -148,8 +117,8 @@ fn factors_text(response: &ListFactorsResponse) -> String {
     };
     let codes_left = format!("{} left", response.recovery_codes_left);
     let mut rows = Fields::default();
-    rows.push("login name", &response.login_name);
-    rows.push("second factors", &factor_count);
+    rows.push("username", &response.login_name);
+    rows.push("MFA methods", &factor_count);
     rows.push("required", yes_or_no(response.required));
     rows.push("recovery codes", &codes_left);
     rows.push("codes locked until", &time(response.codes_unlock_time));
@@ -195,16 +164,9 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
         link = Some(client.create_password_link(new).await?);
     }
     if context.out.is_json() {
-        return context.out.json(&json!({
-            "url": link.map(|link| link.url),
-            "login_name": reset.login_name,
-            "had_factors": reset.had_factors,
-            "mail_address": reset.mail_address,
-            "mail_sent": reset.mail_sent,
-            "mail_error": reset.mail_error,
-            "dry_run": args.dry_run,
-            "revision": context.client.session_revision(),
-        }));
+        let mut json = json::to_value(&reset);
+        json["url"] = link.map(|link| link.url).into();
+        return context.show(&json, String::new());
     }
     let name = escape(&reset.login_name);
     let address = escape(&reset.mail_address);

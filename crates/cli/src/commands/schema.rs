@@ -4,7 +4,11 @@
 use std::process::ExitCode;
 
 use clap::Subcommand;
-use quorid_admin::model::{names::Names, schema::AttributeSpec};
+use futures_util::stream;
+use quorid_admin::{
+    json::Json,
+    model::{names::Names, schema::AttributeSpec},
+};
 use quorid_api::{AttributeDefinition, NewAttribute, Read};
 use quorid_directory::Schema;
 use quorid_lab::table::TextColumn;
@@ -70,7 +74,7 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
         }
     }
     let text = format!("added {} as number {}", added.name, added.number);
-    context.show(&added, text)
+    context.show(&Json(&added), text)
 }
 
 /// Columns of `quorid schema list`.
@@ -93,7 +97,8 @@ const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
 async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let read = read.read(context)?;
     let attributes = context.client.list_attributes(read).await?;
-    context.out.rows(&attributes, COLUMNS)
+    let attributes = stream::iter(attributes.into_iter().map(Ok));
+    context.out.table(attributes, COLUMNS).await
 }
 
 /// Requests the schema of the directory, which commands need to read and write files of accounts.

@@ -3,14 +3,11 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
-use futures_util::{TryStreamExt as _, stream};
-use quorid_api::{
-    NewToken, Token, TokenName,
-    proto::{Session, TokenCreator},
-};
+use futures_util::stream;
+use quorid_admin::json::Json;
+use quorid_api::{NewToken, Token, TokenName, proto::Session};
 use quorid_directory::PresentedToken;
 use quorid_lab::table::TextColumn;
-use serde::Serialize;
 
 use crate::shared::{
     consistency::ConsistencyOptions,
@@ -27,7 +24,7 @@ const CREATE_EXAMPLES: &str = "\
 Examples:
   quorid token create gitea > gitea.token    the token is shown only once, and no server stores it
   quorid token create gitea --scope write --expires 90d --label \"host web1\"
-  quorid token create gitea --output json | jq -r .token
+  quorid token create gitea --output json | jq -r .secret
 
 A client sends the token either as its password (also in an LDAP bind) or in an `Authorization: Bearer` header.";
 
@@ -36,7 +33,7 @@ Examples:
   quorid token list                          the tokens of all accounts
   quorid token list gitea
   quorid token list ana --sessions           browser sessions and app logins
-  quorid token list --output json | jq -r 'select(.last_use_day == \"\").id'";
+  quorid token list --output json | jq -r 'select(.last_use_day == null).id'";
 
 const REVOKE_EXAMPLES: &str = "\
 Examples:
@@ -130,32 +127,27 @@ async fn create(args: CreateTokenArgs, context: &Context) -> CommandResult {
         ..NewToken::of(context.user(&args.account).await?)
     };
     let created = context.client.create_token(new).await?;
-    let record = TokenRecord::from(created.token.unwrap_or_default());
+    let id = created.token.as_ref().map_or("", |token| &token.id);
     context.out.note(&format!(
-        "this token is shown only once; `quorid token revoke {}` revokes it",
-        record.id
+        "this token is shown only once; `quorid token revoke {id}` revokes it"
     ));
-    let token = &created.text;
-    context.show(
-        &NewAccessTokenJson { token, record },
-        escape(token).into_owned(),
-    )
+    context.show(&Json(&created), escape(&created.text).into_owned())
 }
 
 /// Columns of `quorid token list`. They show only the day of each time.
-pub(crate) const COLUMNS: &[TextColumn<TokenRecord>] = &[
+const COLUMNS: &[TextColumn<Token>] = &[
     ("id", |token| token.id.clone()),
-    ("account", |token| token.login_name.clone()),
+    ("username", |token| token.login_name.clone()),
     ("scope", |token| token.scope.clone()),
     ("label", |token| token.label.clone()),
     ("created", |token| {
-        if_empty(day(&token.create_time), "-").into()
+        if_empty(day(&time(token.create_time)), "-").into()
     }),
     ("expires", |token| {
-        if_empty(day(&token.expire_time), "never").into()
+        if_empty(day(&time(token.expire_time)), "never").into()
     }),
     ("last used", |token| {
-        if_empty(day(&token.last_use_day), "never").into()
+        if_empty(day(&time(token.last_use_day)), "never").into()
     }),
     ("created by", |token| {
         token
@@ -193,7 +185,6 @@ async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
         return context.out.table(sessions, SESSION_COLUMNS).await;
     }
     let tokens = context.client.tokens(account.as_ref(), read);
-    let tokens = tokens.map_ok(TokenRecord::from);
     context.out.table(tokens, COLUMNS).await
 }
 
@@ -235,49 +226,6 @@ pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
     match lifetime.as_secs() {
         0 => Err(format!("`{text}` is less than a second")),
         _ => Ok(lifetime),
-    }
-}
-
-/// Properties of an access token, with the same names as in the API.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct TokenRecord {
-    id: String,
-    account_id: String,
-    login_name: String,
-    label: String,
-    scope: String,
-    create_time: String,
-    create_actor: String,
-    /// Time at which the access token expires. Empty if it does not expire.
-    expire_time: String,
-    /// Day on which the access token was last used. Empty if it was never used.
-    last_use_day: String,
-    creator: Option<TokenCreator>,
-}
-
-/// JSON output for a new access token: its text, its properties, and the revision of the directory
-/// that created it.
-#[derive(Serialize)]
-struct NewAccessTokenJson<'a> {
-    token: &'a str,
-    #[serde(flatten)]
-    record: TokenRecord,
-}
-
-impl From<Token> for TokenRecord {
-    fn from(token: Token) -> Self {
-        Self {
-            id: token.id,
-            account_id: token.account.trim_start_matches("accounts/").to_owned(),
-            login_name: token.login_name,
-            label: token.label,
-            scope: token.scope,
-            create_time: time(token.create_time),
-            create_actor: token.create_actor,
-            expire_time: time(token.expire_time),
-            last_use_day: time(token.last_use_day),
-            creator: token.creator,
-        }
     }
 }
 

@@ -121,13 +121,14 @@ impl CliOutputWriter {
         self.flush()
     }
 
-    /// Prints each item of a list as one line of JSON as it arrives, or else all items as a table.
-    pub(crate) async fn table<T: Serialize>(
+    /// Prints each message of a list as one line of JSON as it arrives, or else all as a table.
+    pub(crate) async fn table<M: Message + Name + 'static>(
         self,
-        items: impl Stream<Item = Result<T, Error>>,
-        columns: &[TextColumn<T>],
+        items: impl Stream<Item = Result<M, Error>>,
+        columns: &[TextColumn<M>],
     ) -> CommandResult {
         if self.is_json() {
+            let items = items.map_ok(|item| json::to_value(&item));
             return self.list(items, |_| String::new()).await;
         }
         let items: Vec<_> = items.try_collect().await?;
