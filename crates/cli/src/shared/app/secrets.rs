@@ -1,8 +1,9 @@
 //! The client secrets of an app, without their text.
 
 use futures_util::TryStreamExt as _;
+use quorid_admin::json;
 use quorid_api::{Account, AccountName, Read, Token, proto::TokenCreator};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use crate::shared::{
     context::Context,
@@ -21,7 +22,15 @@ pub(crate) struct SecretRecord {
     expire_time: String,
     /// Day on which the client secret was last used. Empty if it was never used.
     last_use_day: String,
+    #[serde(serialize_with = "serialize_creator")]
     creator: Option<TokenCreator>,
+}
+
+fn serialize_creator<S: Serializer>(
+    creator: &Option<TokenCreator>,
+    out: S,
+) -> Result<S::Ok, S::Error> {
+    creator.as_ref().map(json::Json).serialize(out)
 }
 
 impl From<Token> for SecretRecord {
