@@ -9,6 +9,7 @@ Each test runs in every mode of MODES, and reads its effect by the command line.
 target/debug/quorid. They need what console.py needs.
 """
 
+import base64
 import csv
 import io
 import json
@@ -598,8 +599,9 @@ def check_appearance(browser, directory, team):
     browser.field("Color of buttons and links").fill(color)
     browser.upload("New logo", "logo.svg", console.LOGO.encode())
     browser.press("Save")
-    stored = directory.read("sso", "show")[0]
-    same([stored["name"], stored["color"], stored["logo_bytes"]], [name, color, len(console.LOGO)], "the appearance")
+    stored = directory.read("sso", "show")[0]["appearance"]
+    logo = base64.b64encode(console.LOGO.encode()).decode()
+    same([stored["name"], stored["accent"], stored["logo"]], [name, color, logo], "the appearance")
     browser.check_page("appearance")
 
     stranger = console.Browser(browser.chromium, browser.page.url.partition("/console")[0])
@@ -616,8 +618,8 @@ def check_appearance(browser, directory, team):
     browser.shows("Nothing was changed")
     browser.tick("Remove the logo")
     browser.press("Save")
-    stored = directory.read("sso", "show")[0]
-    same([stored["name"], stored["color"], stored["logo_bytes"]], [name, color, 0], "the appearance without a logo")
+    stored = directory.read("sso", "show")[0]["appearance"]
+    same([stored["name"], stored["accent"], stored["logo"]], [name, color, None], "the appearance without a logo")
 
 
 def check_unfinished_search(browser, directory, team):

@@ -156,8 +156,8 @@ class Site:
         """Returns the exit code, and the summaries of the checks that cause it."""
         *lines, code = self.quorid("doctor --output json && echo 0 || echo $?").splitlines()
         result = json.loads("".join(lines))
-        expect(result["healthy"] == (code == "0"), f"exit code {code} for {result}")
         bad = [check for check in result["checks"] if check["status"] in ("warning", "failed")]
+        expect(bool(bad) == (code != "0"), f"exit code {code} for {result}")
         return int(code), {check["id"]: check["summary"] for check in bad}
 
     def holders(self):

@@ -70,7 +70,7 @@ class Site:
         cluster.run("backup", "now")
 
     def archive(self) -> dict[str, Any]:
-        places = self.cluster.run_json("backup", "show")["places"]
+        places = self.cluster.run_json("backup", "show")["locations"]
         return next((place["archive"] for place in places if place["archive"]), {"revision": 0, "error": "none"})
 
     def wait_archived(self) -> None:
@@ -212,7 +212,7 @@ def outage(processes: Processes, minio: Minio) -> None:
 
         minio.stop()
         cluster.run("bench", "create", "--count", "1000")
-        wait_for(lambda: "cannot connect" in site.archive()["error"], "the error")
+        wait_for(lambda: "cannot connect" in (site.archive()["error"] or ""), "the error")
         cluster.run("check-password", "ana", "--password-stdin", typed=PASSWORD)
         archived = site.archive()["revision"]
         wait_for(

@@ -149,11 +149,11 @@ def set_up(cluster: Cluster, relay: Relay, folder: Path) -> Path:
         relay.trap = trap
         refusal = configure(url, secret)
         expect("the cause of the refusal", cause if cause in refusal else refusal, cause)
-        expect("the bucket afterwards", cluster.run_json("backup", "show")["settings"]["bucket"], "")
+        expect("the bucket afterwards", cluster.run_json("backup", "show")["bucket"], None)
     report("a bucket that refuses, is down or hangs is not stored")
 
     (folder / "key").write_text(configure(relay.url, SECRET))
-    expect("what the backups lack", cluster.run_json("backup", "now")["gap"], "")
+    expect("what the backups lack", cluster.run_json("backup", "now")["warning"], None)
     expect("the secret in the history", SECRET in cluster.run("changes", "--since", "0"), False)
     report("the leader sends a backup, and reads it back")
     return folder / "key"

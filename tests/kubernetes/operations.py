@@ -303,7 +303,7 @@ def await_archive(release: Release) -> str:
     last = json.loads(release.quorid("create", f"last-{release.namespace}", "Last User", "--output=json"))["revision"]
 
     def is_archived() -> bool:
-        places = json.loads(release.quorid("backup", "show", "--output=json"))["places"]
+        places = json.loads(release.quorid("backup", "show", "--output=json"))["locations"]
         archives = [place["archive"] for place in places if place["location"] == BUCKET and place.get("archive")]
         return any(int(archive["revision"]) >= last for archive in archives)
 

@@ -49,8 +49,8 @@ def prepare(quorid: Callable[..., str]) -> tuple[str, str]:
     quorid("service", "create", "writer")
     quorid("group", "create", "writers", "--set", "role=operator")
     quorid("group", "add", "writers", "writer")
-    token = json.loads(quorid("token", "create", "writer", "--scope=write", "--output=json"))
-    return token["token"], app["client_secret"]
+    token = quorid("token", "create", "writer", "--scope=write", "--output=text").strip()
+    return token, app["client_secret"]
 
 
 class Login(oidc_client.LoginClient):

@@ -143,7 +143,7 @@ def start_quorid(processes: Processes, program: Path, users: list[User]) -> Serv
 
     def service(name: str, scope: str) -> list[str]:
         run(program, "service", "create", name)
-        token = json.loads(run(program, "token", "create", name, f"--scope={scope}", "--output=json"))["token"]
+        token = run(program, "token", "create", name, f"--scope={scope}").strip()
         return ["-H", f"ldaps://127.0.0.1:{ldap}", "-D", f"uid={name},ou=services,{BASE}", "-w", token]
 
     server = Server(process, service("app", "read"), service("writer", "write"))

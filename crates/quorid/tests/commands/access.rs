@@ -90,17 +90,17 @@ fn errors(output: &Output) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_report_says_who_gets_in_why_and_since_when() {
     let site = Site::start().await;
-    let who = |options: &str| site.fields(&format!("access {options}"), "/account/login_name");
+    let who = |options: &str| site.fields(&format!("access {options}"), "/account/username");
     assert_eq!(
         site.fields("access ana", "/resource/name /paths /roles"),
-        ["payroll [[team,staff]] [clerk]"]
+        ["payroll [{groups:[team,staff]}] [clerk]"]
     );
     assert_eq!(
-        site.fields("access ben --app payroll", "/refusal"),
+        site.fields("access ben --app payroll", "/denial"),
         ["not_in_group"]
     );
     assert_eq!(
-        site.fields("access --privileged", "/account/login_name /resource/name")[0],
+        site.fields("access --privileged", "/account/username /resource/name")[0],
         "audrey auditor"
     );
     assert_eq!(who("--group staff"), ["ana"]);
@@ -127,8 +127,8 @@ async fn a_report_says_who_gets_in_why_and_since_when() {
     assert_eq!(who(&format!("lima --at {then}")), ["ana"]);
     let period = format!("access --app payroll --since {then}");
     assert_eq!(
-        site.fields(&period, "/account/login_name /change /reason"),
-        ["lima lost ", "ben gained ticket"]
+        site.fields(&period, "/account/username /change /reason"),
+        ["lima lost null", "ben gained ticket"]
     );
     let csv = site.run(&format!("{period} --csv -"));
     assert!(
@@ -167,7 +167,7 @@ async fn reports_show_owners_renewals_admin_certificates_and_the_authors_of_rule
     assert_eq!(site.fields("access ana", "/owners"), ["[ben owns team]"]);
     assert_eq!(
         site.fields("access --privileged", "/account/kind"),
-        ["person", "certificate"]
+        ["user", "certificate"]
     );
 
     let then = site
@@ -179,11 +179,11 @@ async fn reports_show_owners_renewals_admin_certificates_and_the_authors_of_rule
     assert_eq!(site.fields(&period, "/change"), ["gained"]);
     assert_eq!(
         site.fields(&format!("{period} --renewals"), "/change /reason"),
-        ["gained ", "renewed longer"]
+        ["gained null", "renewed longer"]
     );
     let privileged = site.fields(
         "access --privileged --since 2001-01-01",
-        "/account/login_name",
+        "/account/username",
     );
     assert_eq!(privileged, ["audrey"]);
 
@@ -192,7 +192,7 @@ async fn reports_show_owners_renewals_admin_certificates_and_the_authors_of_rule
     site.run("group rule cooks title=Cook");
     let authors = site.fields(
         &format!("access --since {then}"),
-        "/account/login_name /actor",
+        "/account/username /actor",
     );
     let author_of = |name| authors.iter().find_map(|line| line.strip_prefix(name));
     assert_eq!(author_of("ana "), Some(author_of("ben ").expect("a gain")));
@@ -513,7 +513,8 @@ async fn the_logins_of_all_servers_are_one_list_that_outlives_their_restart() {
     };
     let all: Vec<_> = all
         .iter()
-        .map(|login| ["login_name", "failure"].map(|key| login[key].as_str().expect("text")))
+        .map(|login| [&login["username"], &login["failure"]])
         .collect();
-    assert_eq!(all, [["ana", "wrong_password"], ["ben", ""], ["ana", ""]]);
+    let expected = serde_json::json!([["ana", "wrong_password"], ["ben", null], ["ana", null]]);
+    assert_eq!(serde_json::json!(all), expected);
 }

@@ -54,7 +54,7 @@ fn states(site: &CliTestCluster) -> Vec<String> {
     let listed = succeed(site, "invitation list --output json");
     let state = |line| {
         let result: Value = serde_json::from_str(line).expect("JSON");
-        format!("{} {}", result["login_name"], result["state"]).replace('"', "")
+        format!("{} {}", result["username"], result["state"]).replace('"', "")
     };
     let mut states: Vec<_> = listed.lines().map(state).collect();
     states.sort();

@@ -75,7 +75,7 @@ impl Site {
     async fn wait_for_archive(&self, condition: impl Fn(&Value) -> bool) {
         let deadline = Instant::now() + PATIENCE;
         loop {
-            let archive = self.json("backup show")["places"][0]["archive"].take();
+            let archive = self.json("backup show")["locations"][0]["archive"].take();
             if condition(&archive) {
                 return;
             }
@@ -86,7 +86,7 @@ impl Site {
 
     async fn wait_archived(&self, revision: u64) {
         self.wait_for_archive(|archive| {
-            archive["revision"].as_u64() >= Some(revision) && archive["error"] == ""
+            archive["revision"].as_u64() >= Some(revision) && archive["error"].is_null()
         })
         .await;
     }
@@ -231,7 +231,7 @@ async fn a_full_backup_bridges_what_the_log_dropped_during_an_outage() {
     fs::rename(&log, site.0.file("away")).expect("moved");
     fs::write(&log, "").expect("a file in the way");
     let first = site.create("ben");
-    site.wait_for_archive(|archive| archive["error"] != "")
+    site.wait_for_archive(|archive| archive["error"].is_string())
         .await;
     let (_, warnings) = site.run("backup show");
     assert!(warnings.contains("archiving is interrupted"), "{warnings}");
@@ -296,7 +296,7 @@ async fn a_drill_says_so_and_connects_to_nobody_until_it_is_restored_for_real() 
     site.json(&format!(
         "email set --host {address} --tls none --from id@example.org --no-test"
     ));
-    let recipient = site.json("backup now")["places"][0]["recipients"][0].take();
+    let recipient = site.json("backup now")["locations"][0]["recipients"][0].take();
     let recipient = recipient.as_str().expect("a key");
     site.lose().await;
     let backups = site.json("backup list backups");
@@ -365,11 +365,11 @@ async fn a_restore_keeps_later_revocations_and_names_the_users_who_were_disabled
     let mut site = Site::start(testbed()).await;
     site.json("service create script");
     let [leaked, kept] = ["leaked", "kept"]
-        .map(|label| site.json(&format!("token create script --label {label}"))["token"].take());
+        .map(|label| site.json(&format!("token create script --label {label}"))["secret"].take());
     let [leaked, kept] = [&leaked, &kept].map(|token| token.as_str().expect("a token"));
     site.create("ana");
     site.create("dan");
-    let dans = site.json("token create dan")["token"].take();
+    let dans = site.json("token create dan")["secret"].take();
     let point = site.create("ben");
     site.json("disable dan");
     site.json("delete dan");

@@ -21,7 +21,7 @@ async fn factors_are_listed_reset_and_named_in_the_history() {
     directory.set_up_sso();
     directory.add_user_with_totp("ana").await;
     let listed = json_of(&directory, &["mfa", "list", "ana"]);
-    assert_eq!(listed["factors"][0]["kind"], "totp");
+    assert_eq!(listed["methods"][0]["kind"], "totp");
     assert_eq!(listed["recovery_codes_left"], 10);
     let text = directory.succeed(&["mfa", "list", "ana"]);
     assert!(text.contains("10 left") && text.contains("totp"), "{text}");
@@ -33,8 +33,8 @@ async fn factors_are_listed_reset_and_named_in_the_history() {
     assert_eq!(directory.succeed(&without), "");
     let output = directory.run(&["mfa", "reset", "ana", "--output", "json"]);
     let reset: Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    assert_eq!([&reset["had_factors"], &reset["mail_sent"]], [true, false]);
-    assert_eq!(reset["mail_error"], "no mail server is configured");
+    assert_eq!([&reset["had_methods"], &reset["email_sent"]], [true, false]);
+    assert_eq!(reset["email_error"], "no mail server is configured");
     let warning = String::from_utf8_lossy(&output.stderr);
     assert!(warning.contains("tell ana about the reset"), "{warning}");
     assert_eq!(directory.succeed(&without), "ana\n");
@@ -156,8 +156,8 @@ async fn logins_are_listed_and_counted() {
     directory.add_user_with_totp("ana").await;
     let listed = json_of(&directory, &["logins", "ana"]);
     let login = &listed["logins"][0];
-    let shown = [&login["interface"], &login["way"], &login["failure"]];
-    assert_eq!(shown, ["web", "password", ""]);
+    let shown = [&login["interface"], &login["method"], &login["failure"]];
+    assert_eq!(json!(shown), json!(["web", "password", null]));
     let text = directory.succeed(&["logins", "ana"]);
     assert!(
         text.contains(" ok ") && text.contains("127.0.0.1"),

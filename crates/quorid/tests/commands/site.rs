@@ -75,9 +75,15 @@ async fn email_is_set_for_all_servers_once_it_works_and_its_password_stays_secre
         directory.write_file("wrong", "another")
     );
     assert!(directory.errors_of(&wrong).1.contains("wrong password"));
-    assert_eq!(directory.json_of("email show")["mail"], Value::Null);
+    assert_eq!(directory.json_of("email show")["server"], Value::Null);
 
     directory.succeed(&words(&right));
+    for (options, limit) in [("30", 30), ("", 0)] {
+        let saved = directory.json_of(&format!("email set --invitations-per-minute={options}"));
+        assert_eq!(saved["invitations_per_minute"], limit);
+        assert_eq!([&saved["server"], &saved["user"]], [&*address, "id"]);
+        assert_eq!(saved["has_secret"], true);
+    }
     directory.succeed(&words("sso rekey --yes"));
     directory.succeed(&words("email test ana@example.org"));
     assert_eq!(email.wait_for(3).await.len(), 3);
@@ -91,7 +97,17 @@ async fn email_is_set_for_all_servers_once_it_works_and_its_password_stays_secre
     directory.add_user("mona");
     directory.succeed(&words("group create managers --set role=user_manager"));
     directory.succeed(&words("group add managers mona"));
-    for line in ["email show", "email remove", "backup show"] {
+    for line in [
+        "email show",
+        "email set --from mona@example.org",
+        "email remove",
+        "backup show",
+        "backup set --keep 1",
+        "backup now",
+        "acme off",
+        "sso modify --name Mona",
+        "sso init https://localhost --replace --dry-run",
+    ] {
         assert_eq!(
             directory
                 .run_as("mona", PASSWORD, &words(line))
@@ -121,6 +137,7 @@ async fn email_is_set_for_all_servers_once_it_works_and_its_password_stays_secre
 
     directory.succeed(&words("email remove"));
     assert_eq!(directory.errors_of("email test ana@example.org").0, Some(1));
+    assert_eq!(directory.errors_of("email set").0, Some(2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -135,7 +152,7 @@ async fn the_configuration_file_wins_over_the_site() {
         [1, 0]
     );
     assert_eq!(
-        directory.json_of("email show")["servers_with_own_mail"],
+        directory.json_of("email show")["overridden_by"],
         json!(["s1"])
     );
 }
@@ -168,7 +185,7 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
     browser
         .press(at, &form, "Test and save", &fields("not her password"))
         .await;
-    assert_eq!(directory.json_of("email show")["mail"], Value::Null);
+    assert_eq!(directory.json_of("email show")["server"], Value::Null);
     let page = browser
         .press(at, &form, "Test and save", &fields(PASSWORD))
         .await;
@@ -182,7 +199,7 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
         .await;
     assert_eq!(email.wait_for(1).await[0].to, "olga@example.org");
 
-    assert!(text(&directory.json_of("backup now"), "gap").contains("not encrypted"));
+    assert!(text(&directory.json_of("backup now"), "warning").contains("not encrypted"));
     assert!(
         browser
             .open(at, "/console")
@@ -200,7 +217,7 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
         )
         .await;
     let key = directory.write_file("key", between(page.body(), "data-copy=\"Key\">", "<"));
-    assert!(text(&directory.json_of("backup now"), "gap").contains("one server's host"));
+    assert!(text(&directory.json_of("backup now"), "warning").contains("one server's host"));
     let mut files: Vec<_> = fs::read_dir(directory.file("backups"))
         .expect("a folder")
         .map(|entry| entry.expect("a file").path())
@@ -229,7 +246,7 @@ async fn a_backup_that_a_wrong_clock_has_dated_displaces_no_other() {
         cluster: builder.start().await.expect("a cluster"),
     };
     directory.set_up_sso();
-    let back_up = || directory.json_of("backup now")["places"][0].clone();
+    let back_up = || directory.json_of("backup now")["locations"][0].clone();
     let files = || {
         fs::read_dir(directory.file("backups"))
             .expect("a folder")
@@ -257,7 +274,7 @@ async fn a_file_sets_email_backups_texts_and_the_name_and_sees_changes_by_hand()
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
     let (email, address) = SmtpServer::plain().await;
-    directory.write_file("secret", EMAIL_PASSWORD);
+    let secret = directory.write_file("secret", EMAIL_PASSWORD);
     let (recipient, _) = BackupPublicKey::generate();
     let file = directory.write_file(
         "site.toml",
@@ -315,6 +332,22 @@ async fn a_file_sets_email_backups_texts_and_the_name_and_sees_changes_by_hand()
         invitation.contains("Ana,\r\n\r\nWelcome to { $link } the team.\r\n\r\n"),
         "{invitation}"
     );
+
+    // The bucket is not tested, so the SMTP server's address will do.
+    let bucket = format!("--bucket http://{address}/b --access-key id --secret-file {secret}");
+    for (options, expected) in [
+        (bucket.as_str(), json!(["id", 3])),
+        ("--keep=", json!(["id", 0])),
+        ("--bucket=", json!([null, 0])),
+    ] {
+        let saved = directory.json_of(&format!("backup set {options} --no-test"));
+        assert_eq!(
+            json!([saved["access_key"], saved["keep"]]),
+            expected,
+            "{options}"
+        );
+        assert_eq!(saved["recipients"], json!([recipient.to_string()]));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

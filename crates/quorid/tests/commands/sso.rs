@@ -28,7 +28,7 @@ async fn with_issuer() -> CliTestCluster {
 #[tokio::test(flavor = "multi_thread")]
 async fn single_sign_on_is_set_up_once_and_changed_later() {
     let directory = CliTestCluster::start().await;
-    assert_eq!(one(&directory, &["sso", "show"])["issuer"], "");
+    assert_eq!(one(&directory, &["sso", "show"])["issuer"], Value::Null);
     let refused = Some(1);
     let invalid = "INVALID_SETTING".to_owned();
     let gitea = ["app", "create", "gitea", "--url", "https://git.example.org"];
@@ -52,10 +52,13 @@ async fn single_sign_on_is_set_up_once_and_changed_later() {
     assert!(output.status.success(), "{notes}");
     assert!(notes.contains("quorid app create gitea --url"), "{notes}");
     let sso = one(&directory, &["sso", "show"]);
-    assert_eq!([&sso["issuer"], &sso["name"]], [ISSUER, "Example"]);
+    let appearance = &sso["appearance"];
+    assert_eq!([&sso["issuer"], &appearance["name"]], [ISSUER, "Example"]);
+    assert_eq!(sso["ready"], true);
+    let base64_bytes = 65_011_usize.div_ceil(3) * 4;
     assert_eq!(
-        [&sso["ready"], &sso["logo_bytes"]],
-        [&json!(true), &json!(65_011)]
+        appearance["logo"].as_str().map(str::len),
+        Some(base64_bytes)
     );
 
     directory.succeed(&["sso", "init", ISSUER]);
@@ -70,11 +73,9 @@ async fn single_sign_on_is_set_up_once_and_changed_later() {
         &directory,
         &["sso", "modify", "--accent", "#1F5FA8", "--logo", ""],
     );
-    assert_eq!([&set["name"], &set["color"]], ["Example", "#1f5fa8"]);
-    assert_eq!(
-        [&set["logo_bytes"], &set["keys"]],
-        [&json!(0), &sso["keys"]]
-    );
+    assert_eq!([&set["name"], &set["accent"]], ["Example", "#1f5fa8"]);
+    assert_eq!(set["logo"], Value::Null);
+    assert_eq!(one(&directory, &["sso", "show"])["keys"], sso["keys"]);
 
     let rekeyed = one(&directory, &["sso", "rekey", "--yes"]);
     assert_eq!(rekeyed["keys"].as_array().map(Vec::len), Some(2));

@@ -53,7 +53,7 @@ async fn a_program_logs_in_by_its_token_until_that_is_revoked() {
     let tokens = listed(&directory, &["gitea"]);
     assert_eq!(tokens, listed(&directory, &[]));
     let told = tokens.iter().map(|token| {
-        let ends = token["expire_time"] != "";
+        let ends = token["expire_time"].is_string();
         (
             token["id"].as_str().expect("an id"),
             token["label"].clone(),
@@ -65,7 +65,7 @@ async fn a_program_logs_in_by_its_token_until_that_is_revoked() {
     told.sort_by_key(|token| token.3);
     let expected = [
         (first.as_str(), "web1".into(), "read".into(), false),
-        (second.as_str(), "".into(), "write".into(), true),
+        (second.as_str(), Value::Null, "write".into(), true),
     ];
     assert_eq!(told, expected);
 

@@ -162,7 +162,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
     assert!(directory.password_suffices("eva").await);
     for name in ["cleo", "dora", "finn"] {
         assert_eq!(
-            directory.json_of(&format!("mfa list {name}"))["factors"][0]["host"],
+            directory.json_of(&format!("mfa list {name}"))["methods"][0]["host"],
             "id.example.org"
         );
     }
@@ -239,10 +239,13 @@ async fn pending_invitations_are_resent_once_with_the_new_domain() {
     directory.succeed(&words("sso init https://localhost --replace"));
     invite("later");
     assert_eq!(
-        directory.json_of("sso reinvite --dry-run")["login_name"],
+        directory.json_of("sso reinvite --dry-run")["username"],
         "ana"
     );
-    assert_eq!(directory.json_of("sso reinvite --yes")["error"], "");
+    assert_eq!(
+        directory.json_of("sso reinvite --yes"),
+        json!({"username": "ana", "error": null})
+    );
     let (_, note) = directory.errors_of("sso reinvite");
     assert!(
         note.contains("no invitations link to a previous domain"),

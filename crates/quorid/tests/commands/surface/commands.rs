@@ -420,7 +420,10 @@ impl Recorder {
         };
         let client = self.directory.cluster.admin().expect("a client");
         client.change_certificates(acme).await.expect("ACME is on");
-        wait_for(&self.directory, "acme show", |shown| shown["error"] != "").await;
+        wait_for(&self.directory, "acme show", |shown| {
+            shown["error"].is_string()
+        })
+        .await;
         self.note_all(&[
             "admin recover --dir . --client-dir recovered --identity backup-key.txt",
             "admin take-backup-key --client-dir .",
