@@ -158,6 +158,15 @@ fn object_change(
             .map(|(group, _)| name(ObjectKind::Group, &group))
             .collect()
     };
+    let existing_groups = record
+        .own_memberships()
+        .zip(&shown.groups)
+        .filter(|(_, name)| !name.is_empty())
+        .map(|((id, _), name)| proto::ObjectSummary {
+            kind: proto::ObjectKind::Group.into(),
+            id: id.to_string(),
+            name: name.clone(),
+        });
     proto::Change {
         done: change_kind(record.change_kind).into(),
         kind: object_kind(record.kind).into(),
@@ -179,6 +188,7 @@ fn object_change(
             .collect(),
         groups_left: groups(false),
         groups_joined: groups(true),
+        groups: existing_groups.collect(),
         tokens: tokens.collect(),
         ends: ends.collect(),
         reason: record.reason.clone(),

@@ -77,6 +77,8 @@ pub struct VisibleChange {
     pub members: Vec<String>,
     /// Like `members`, for the ids in `record.ends`: the members whose expiry has changed.
     pub ends: Vec<String>,
+    /// Like `members`, for the groups that the object itself joined or left.
+    pub groups: Vec<String>,
     /// Username of the account that made the change. Empty if the change was not made by an
     /// account.
     pub actor: String,
@@ -683,12 +685,16 @@ fn client_view(
     let object_change = record.object();
     let mut members = Vec::new();
     let mut ends = Vec::new();
+    let mut groups = Vec::new();
     if let Some(record) = object_change {
         for change in record.members.iter().take(visibility.member_names) {
             members.push(name(&change.member)?);
         }
         for change in record.ends.iter().take(visibility.member_names) {
             ends.push(name(&change.member)?);
+        }
+        for (group, _) in record.own_memberships().take(visibility.member_names) {
+            groups.push(name(&group)?);
         }
     }
     let actor = match &record.stamp().actor {
@@ -705,6 +711,7 @@ fn client_view(
         address: shows_address,
         members,
         ends,
+        groups,
         actor,
         schema: view.schema().clone(),
     })

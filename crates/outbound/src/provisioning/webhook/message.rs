@@ -293,6 +293,7 @@ mod tests {
                 address: false,
                 members: Vec::new(),
                 ends: Vec::new(),
+                groups: Vec::new(),
                 actor: String::new(),
                 schema: Schema::builtin().clone(),
             };
