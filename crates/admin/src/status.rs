@@ -9,7 +9,7 @@ use std::{collections::HashMap, time::Duration};
 use quorid_api::{Reason, SHORT_PAGE};
 use quorid_directory::{
     InvalidAttributeDefinition, InvalidIdempotencyKey, InvalidNameReason, InvalidRequestId,
-    InvalidSearchFilter, InvalidSetting, InvalidTokenId, Rejection, TokenScope,
+    InvalidSearchFilter, InvalidSetting, InvalidTokenId, Rejection, Schema, TokenScope,
     UnknownAttributeError, ValueError, admin_api::WRITE_SCOPE,
 };
 use quorid_frontend::links::NO_SMTP_SERVER;
@@ -45,7 +45,7 @@ pub enum RequestError {
     FullName(InvalidNameReason),
     #[error(transparent)]
     Attribute(#[from] UnknownAttributeError),
-    #[error("{}: {why}", .attribute.replace('_', " "))]
+    #[error("{}: {why}", Schema::standard_name(attribute).replace('_', " "))]
     Value { attribute: String, why: ValueError },
     /// Like `Value`, for a field of the request that is not an attribute.
     #[error("{field}: {why}")]

@@ -140,6 +140,15 @@ impl Role {
         self.into()
     }
 
+    /// The name under which people see the role. Input accepts it too.
+    pub fn standard_name(self) -> &'static str {
+        if self == Self::Operator {
+            "admin"
+        } else {
+            self.as_str()
+        }
+    }
+
     /// The role with this name, as the attribute `role` contains it; `None` if no role has the
     /// name.
     pub fn parse(text: &str) -> Option<Self> {

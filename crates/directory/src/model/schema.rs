@@ -21,6 +21,13 @@ use crate::{
     model::{object::ObjectKind, syntax::AttributeSyntax, truncate},
 };
 
+/// The attributes whose stored name is not the standard one, as (stored, standard).
+const STANDARD_NAMES: [(&str, &str); 3] = [
+    ("login_name", "username"),
+    ("real_name", "full_name"),
+    ("mail", "email"),
+];
+
 /// Number by which stored data and the log identify an attribute. A number is never reused for
 /// another attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -55,11 +62,7 @@ pub struct AttributeLabel {
 /// Formats the attribute's name for sentences: `username` for `login_name`.
 impl fmt::Display for AttributeLabel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &*self.name {
-            "login_name" => f.write_str("username"),
-            "real_name" => f.write_str("full name"),
-            name => f.write_str(&name.replace('_', " ")),
-        }
+        f.write_str(&Schema::standard_name(&self.name).replace('_', " "))
     }
 }
 
@@ -108,7 +111,6 @@ impl Schema {
         let found = self.rows.iter().find(|row| row.name == name);
         found.ok_or_else(|| UnknownAttributeError {
             name: truncate(name, UnknownAttributeError::SHOWN_CHARS),
-            of_site: self.custom_attributes().len(),
         })
     }
 
@@ -118,12 +120,21 @@ impl Schema {
     /// Stored texts, such as rules, must not use it: a new custom attribute would change their
     /// meaning.
     pub fn by_name_or_alias(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
-        self.by_name(name).or_else(|unknown| match name {
-            "email" => self.by_name("mail"),
-            "username" => self.by_name("login_name"),
-            "full_name" => self.by_name("real_name"),
-            _ => Err(unknown),
+        self.by_name(name).or_else(|unknown| {
+            let mut names = STANDARD_NAMES.into_iter();
+            let (stored, _) = names
+                .find(|(_, standard)| *standard == name)
+                .ok_or(unknown)?;
+            self.by_name(stored)
         })
+    }
+
+    /// The name under which people see an attribute, such as `email` for `mail`.
+    pub fn standard_name(name: &str) -> &str {
+        let found = STANDARD_NAMES
+            .into_iter()
+            .find(|(stored, _)| *stored == name);
+        found.map_or(name, |(_, standard)| standard)
     }
 
     /// The built-in attribute with this [built-in name](SchemaAttribute::builtin_name), whatever it
@@ -380,27 +391,41 @@ impl ReadAccess {
 
 /// Error for an attribute name that the schema does not have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no attribute `{}`; valid attributes: {}", name.escape_debug(), valid_names(*of_site))]
+#[error("there is no attribute `{}`{}", name.escape_debug(), suggestion(name))]
 pub struct UnknownAttributeError {
     /// The unknown attribute name, truncated if it is long.
     pub name: String,
-    /// Number of custom attributes, which admins have added. The error message gives only this
-    /// number, because there may be many.
-    pub of_site: usize,
 }
 
 impl UnknownAttributeError {
     const SHOWN_CHARS: usize = 64;
 }
 
-fn valid_names(custom_count: usize) -> String {
-    let rows = Schema::builtin().rows().iter();
-    let names: Vec<&str> = rows.map(|row| &*row.name).collect();
-    let names = names.join(", ");
-    match custom_count {
-        0 => names,
-        _ => format!("{names}, and {custom_count} custom"),
+/// Names the built-in attributes that are closest to an unknown name. Empty if none is close.
+fn suggestion(unknown: &str) -> String {
+    const SIMILARITY_MIN: f64 = 0.8;
+    const NAMES_MAX: usize = 3;
+    // Stored texts, such as rules, reject a standard name, so the stored one is the answer.
+    if let Ok(row) = Schema::builtin().by_name_or_alias(unknown) {
+        return format!("; did you mean `{}`?", row.name);
     }
+    let unknown = unknown.to_lowercase();
+    let rows = Schema::builtin().rows().iter();
+    let mut close: Vec<_> = rows
+        .map(|row| Schema::standard_name(&row.name))
+        .map(|name| (strsim::jaro_winkler(&unknown, name), name))
+        .filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
+        .collect();
+    if close.is_empty() {
+        return String::new();
+    }
+    close.sort_by(|(left, _), (right, _)| right.total_cmp(left));
+    let names: Vec<_> = close
+        .iter()
+        .take(NAMES_MAX)
+        .map(|(_, name)| *name)
+        .collect();
+    format!("; did you mean `{}`?", names.join("` or `"))
 }
 
 #[cfg(test)]
@@ -442,15 +467,19 @@ mod tests {
     }
 
     #[test]
-    fn unknown_name_is_an_error_that_lists_the_known_ones() {
-        let error = Schema::builtin()
-            .by_name("e-mail\n")
-            .expect_err("unknown")
-            .to_string();
-        assert!(
-            error.contains("`e-mail\\n`") && error.contains("employee_number"),
-            "{error}"
-        );
+    fn the_error_for_an_unknown_name_has_only_the_closest_ones() {
+        for (name, expected) in [
+            ("e-mail\n", "`e-mail\\n`; did you mean `email`?"),
+            ("Titel", "`Titel`; did you mean `title`?"),
+            ("username", "`username`; did you mean `login_name`?"),
+            ("xyzzy", "`xyzzy`"),
+        ] {
+            let error = Schema::builtin().by_name(name).expect_err("unknown");
+            assert_eq!(
+                error.to_string(),
+                format!("there is no attribute {expected}")
+            );
+        }
     }
 
     #[test]

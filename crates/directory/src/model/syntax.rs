@@ -154,7 +154,7 @@ const POSIX_NUMBERS: RangeInclusive<u64> = 1..=4_294_967_294;
 
 // Descriptions of valid values, for `expected` in a `ValueError`.
 const POSIX_NUMBER: &str = "a number from 1 to 4294967294";
-const ROLE: &str = "one of reader, auditor, help_desk, user_manager, operator";
+const ROLE: &str = "one of reader, auditor, help_desk, user_manager, admin";
 const LINE: &str = "a single line of text";
 const TEXT: &str = "text without control characters";
 const GROUP_NAME: &str = "a name such as `Head office` that is not a UUID";
@@ -433,7 +433,12 @@ fn posix_number(text: &str) -> Result<u64, ValueError> {
 }
 
 fn role(text: &str) -> Result<String, ValueError> {
-    match Role::parse(text) {
+    let by_standard_name = || {
+        Role::ALL
+            .into_iter()
+            .find(|role| role.standard_name() == text)
+    };
+    match Role::parse(text).or_else(by_standard_name) {
         Some(role) => Ok(role.as_str().to_owned()),
         None => Err(ValueError::Shape { expected: ROLE }),
     }
@@ -500,6 +505,7 @@ mod tests {
             (AttributeSyntax::PosixNumber, " 0070000", "70000"),
             (AttributeSyntax::Flag, "TRUE", "true"),
             (AttributeSyntax::Role, "help_desk", "help_desk"),
+            (AttributeSyntax::Role, "admin", "operator"),
             (AttributeSyntax::Time, "2026-12-31", "2026-12-31T00:00:00Z"),
             (
                 AttributeSyntax::Time,

@@ -43,7 +43,7 @@ fn description(role: Role) -> &'static str {
             "Also creates, changes and deletes users and groups without a role, and reads all changes."
         }
         Role::Operator => {
-            "Has full access, including roles, apps and servers. The command line and the API call this role operator."
+            "Has full access, including roles, apps and servers. The API calls this role operator."
         }
     }
 }
