@@ -83,7 +83,8 @@ class Directory:
         return self.read("lookup", name)[0]
 
     def values(self, name, attribute):
-        return self.account(name)["attributes"].get(attribute, [])
+        value = self.account(name)["attributes"].get(attribute, [])
+        return value if isinstance(value, list) else [value]
 
     def names(self, prefix, *conditions):
         """Returns the sorted login names that begin with a prefix."""
@@ -91,7 +92,7 @@ class Directory:
 
     def members(self, group):
         members = self.read("group", "show", group)[0].get("members", [])
-        return sorted(it.get("login_name") or it["group_name"] for it in members)
+        return sorted(member["name"] for member in members)
 
     def add(self, columns, rows):
         text = io.StringIO()
@@ -360,7 +361,7 @@ def check_deletion(browser, directory, team):
     browser.press("Disable")
     browser.shows("only your own account is selected")
     browser.check_page("failures")
-    same(directory.values("ana", "disabled"), [], "the visitor's attribute `disabled`")
+    same(directory.account("ana")["disabled"], False, "the visitor's attribute `disabled`")
 
 
 def check_new_account(browser, directory, team):
@@ -511,8 +512,8 @@ def check_import(browser, directory, team):
         browser.page.reload()
     done.wait_for()
     account = directory.account(name)
-    attributes = {"given_name": ["Ruth"], "family_name": ["Lima"], "mail": [f"{name}@example.org"]}
-    same((account["real_name"], account["attributes"]), ("Ruth Lima", attributes), "the imported account")
+    attributes = {"given_name": "Ruth", "family_name": "Lima", "mail": [f"{name}@example.org"]}
+    same((account["full_name"], account["attributes"]), ("Ruth Lima", attributes), "the imported account")
     browser.press("Choose another file")
 
 
@@ -552,9 +553,9 @@ def check_help_desk(browser, directory, team):
     expect(top < 600, f"the buttons are {top} px down")
     browser.follow("Disable")
     same(directory.names(name, "--where", "disabled=true"), [], "the disabled accounts before the confirmation")
-    for button, disabled in [("Disable", ["true"]), ("Enable", [])]:
+    for button, disabled in [("Disable", True), ("Enable", False)]:
         browser.press(button)
-        same(directory.values(name, "disabled"), disabled, f"the account after {button}")
+        same(directory.account(name)["disabled"], disabled, f"the account after {button}")
 
 
 def check_roles(browser, directory, team):

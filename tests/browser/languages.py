@@ -270,7 +270,7 @@ class Walk(console.Browser):
             self.check(f"desk-{title}", "main h1")
         self.send()
         self.check("desk-link", "[data-copy]")
-        self.cluster.run("modify", colleague["login_name"], "--clear", "mail")
+        self.cluster.run("modify", colleague["username"], "--clear", "mail")
 
     def log_out(self):
         self.go("/oauth2/logout")

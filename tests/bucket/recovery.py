@@ -144,7 +144,7 @@ def total_loss(processes: Processes, minio: Minio) -> None:
     server = json.loads(run("init", "--from-backup", *site.source, *options, "--output", "json"))["process"]
     try:
         lines = run("user", "list", "--output", "json").splitlines()
-        restored = {json.loads(line)["login_name"] for line in lines}
+        restored = {json.loads(line)["username"] for line in lines}
     finally:
         os.kill(server, signal.SIGKILL)
     old = {name for name, at in acknowledged.items() if at < lost_at - LOSS_MAX_S}

@@ -18,7 +18,7 @@ def test(sender: Sender, second: Cluster) -> None:
     sender.run("provisioning", "create", "branch", "--scim", branch.url, "--secret-file", str(token))
     sender.settle("branch")
     expect("a second Quorid has the group", branch.groups()["abroad"], {"dora", "emil"})
-    expect("and the names as they are", second.run_json("lookup", "dora")["real_name"], 'Dora "<b>" Łaska')
+    expect("and the names as they are", second.run_json("lookup", "dora")["full_name"], 'Dora "<b>" Łaska')
     expect_in("it confirms", sender.run("disable", "dora", "--wait"), "branch (scim): has confirmed")
     expect("she is disabled there", (branch.active(), branch.groups()["abroad"]), ({"emil"}, {"emil"}))
     sender.run("enable", "dora")

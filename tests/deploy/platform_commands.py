@@ -205,7 +205,7 @@ def restore(site: Site) -> None:
     expect("it restores once all are empty", waiting.popen.wait(60), 0)
     expect("but only once", site.run(*command("s1")), None)
     site.serve("s1")
-    expect("the data is back", site.admin("lookup", "ben")["real_name"], "Ben")
+    expect("the data is back", site.admin("lookup", "ben")["full_name"], "Ben")
 
 
 def main() -> None:

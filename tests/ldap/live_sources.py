@@ -235,9 +235,9 @@ def failover(site: Site) -> None:
     for name in names[:40]:
         site.source.delete(name)
     site.sync(code=1, says="--approve 40")
-    expect("a mass deletion waits for approval", site.values(names[0], "disabled"), [])
+    expect("a mass deletion waits for approval", site.user(names[0])["disabled"], False)
     site.sync("--approve", "40")
-    expect("and is then applied", site.values(names[0], "disabled"), ["true"])
+    expect("and is then applied", site.user(names[0])["disabled"], True)
 
 
 def outages(site: Site) -> None:
@@ -288,7 +288,7 @@ def referral(site: Site, slapd: Slapd) -> None:
     lines = ["objectClass: referral", "objectClass: extensibleObject", f"ref: ldap://127.0.0.1:1/ou=emea,{BASE}"]
     slapd.change(f"ou=emea,{BASE}", "add", *lines)
     site.sync(code=1, says="an LDAP referral points to")
-    expect("a user who may be behind a referral is not disabled", site.values("hire149", "disabled"), [])
+    expect("a user who may be behind a referral is not disabled", site.user("hire149")["disabled"], False)
 
 
 def retirement(site: Site) -> None:

@@ -54,9 +54,9 @@ class Migration:
     def user(self, name: str) -> dict[str, Any]:
         return self.cluster.run_json("lookup", name)
 
-    def values(self, name: str, attribute: str) -> list[str]:
-        values: list[str] = self.user(name)["attributes"].get(attribute, [])
-        return values
+    def values(self, name: str, attribute: str) -> list[Any]:
+        value = self.user(name)["attributes"].get(attribute, [])
+        return value if isinstance(value, list) else [value]
 
     def groups(self, name: str) -> set[str]:
         return set(self.user(name)["groups"])

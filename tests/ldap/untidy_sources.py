@@ -92,7 +92,7 @@ def duplicates(site: Site) -> None:
         True,
     )
     expect("no entry is rejected", "rejected entries: 0" in said, True)
-    expect("a UID wins over a GID", site.values("cy", "posix_number"), ["10000"])
+    expect("a UID wins over a GID", site.values("cy", "posix_number"), [10000])
     expect("groups arrive without their numbers", site.groups("cy") >= {"unix", "Unix Admins"}, True)
     expect("the key arrives", site.values("ben", "ssh_public_key"), [KEY])
 
@@ -146,7 +146,7 @@ def lagging_replica(site: Site, slapd: Slapd, processes: Processes) -> None:
 
     site.configure("modify", "corp", "--url", url, "--url", slapd.url)
     site.sync(code=1, says="cy did not regain access")
-    expect("the leaver stays disabled", site.values("cy", "disabled"), ["true"])
+    expect("the leaver stays disabled", site.user("cy")["disabled"], True)
     slapd.set_disabled("cy", False)
     site.sync(code=7, says="enable cy")
     site.configure("modify", "corp", "--url", slapd.url)
@@ -154,7 +154,7 @@ def lagging_replica(site: Site, slapd: Slapd, processes: Processes) -> None:
 
 def state(site: Site) -> dict[str, Any]:
     """The enabled users, except for the two whose claims to an address are equal."""
-    names = sorted(name for name in site.users() if not site.values(name, "disabled"))
+    names = sorted(name for name in site.users() if not site.user(name)["disabled"])
     compared = {name: [key for key in COMPARED if key != "mail" or name not in ("ben", "eli")] for name in names}
     return {name: [site.groups(name), *(site.values(name, key) for key in compared[name])] for name in names}
 

@@ -190,7 +190,7 @@ class Site:
         state = self.state()
         for name, user in self.users.items():
             attributes = state[name]["attributes"]
-            holds = attributes.get("holds", ["manual"]) if attributes.get("disabled") == ["true"] else []
+            holds = attributes.get("holds", ["manual"]) if state[name]["disabled"] else []
             groups = ["finance"] * bool(user.origins) + ["sales"] * self.is_in_sales(name)
             found = set(holds), sorted(state[name]["groups"])
             assert found == (user.holds, groups), f"step {number}, {label}: {name} has {found}, but is {user}"

@@ -125,7 +125,8 @@ impl Error {
     }
 
     /// The server's response, if a server has rejected the request.
-    pub(crate) fn rejection(&self) -> Option<&Rejected> {
+    #[must_use]
+    pub fn rejection(&self) -> Option<&Rejected> {
         if let ErrorKind::Request(error) = &self.kind
             && let quorid_api::Error::Rejected(rejected) = &**error
         {

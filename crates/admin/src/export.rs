@@ -80,8 +80,6 @@ pub async fn accounts<S: Sink>(
     }
     while let Some(mut account) = accounts.try_next().await? {
         let cells = extras.cells(&account);
-        // The cell has the last login, so a line of JSON must not repeat it.
-        account.last_login_day = None;
         let is_exported = |attribute: &Attribute| !is_read_only_attribute(schema, &attribute.name);
         account.attributes.retain(is_exported);
         let record = Record::from(account);

@@ -8,4 +8,5 @@ pub(crate) mod patch;
 pub(crate) mod requests;
 pub(crate) mod resource;
 pub mod schema;
+pub mod typed;
 mod validate;

@@ -17,6 +17,7 @@ pub(crate) mod expectation;
 pub(crate) mod files;
 pub(crate) mod flags;
 pub(crate) mod installation;
+pub(crate) mod objects;
 pub(crate) mod options;
 pub(crate) mod password;
 pub(crate) mod record;

@@ -95,7 +95,7 @@ fn touches(change: &Change, field: &str) -> bool {
 /// empty unless it is an account that still exists.
 pub fn author(actor: &str, username: &str) -> String {
     match (actor.strip_prefix("operator "), username) {
-        (Some(name), _) => format!("operator certificate \"{name}\""),
+        (Some(name), _) => format!("admin certificate \"{name}\""),
         (None, "") if actor == ChangeMetadata::SERVER => ChangeMetadata::SERVER_LABEL.to_owned(),
         (None, "") => actor.to_owned(),
         (None, name) => name.to_owned(),

@@ -1,11 +1,11 @@
-//! The fields of an account, as exports and the command line's JSON have them.
+//! The fields of an account, as exports have them.
 
 #![allow(missing_docs, reason = "the fields are those of the API's `Account`")]
 
 use std::collections::BTreeMap;
 
 use prost_types::Timestamp;
-use quorid_api::{Account, Attribute, proto::ReferencedAccount};
+use quorid_api::{Account, Attribute};
 use quorid_directory::{LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
 use quorid_formats::{COMPUTED_COLUMNS, KIND, USER, attributes, is_appended};
 use serde::Serialize;
@@ -18,10 +18,6 @@ pub struct Record {
     /// Values of each attribute except the username and the full name, by the name of the
     /// attribute.
     pub attributes: BTreeMap<String, Vec<String>>,
-    /// Usernames of the accounts to which this account's attributes refer. Text output has them in
-    /// place of ids.
-    #[serde(skip)]
-    pub referenced: Vec<ReferencedAccount>,
     /// Kind of the account, such as `service`. Empty for a user.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kind: String,
@@ -30,12 +26,6 @@ pub struct Record {
     pub stamps: Stamps,
     pub has_password: bool,
     pub etag: String,
-    /// Names of the account's groups. None if they were not requested.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub groups: Option<Vec<String>>,
-    /// Day of the last login. Empty if none is recorded, or the groups were not requested.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub last_login_day: String,
 }
 
 /// When, by whom and from which IP address an account or group was created and last changed.
@@ -48,9 +38,6 @@ pub struct Stamps {
     pub update_time: String,
     pub update_address: String,
     pub update_actor: String,
-    /// The accounts that `create_actor` and `update_actor` refer to.
-    #[serde(skip)]
-    pub actors: Vec<ReferencedAccount>,
 }
 
 impl From<Account> for Record {
@@ -59,7 +46,6 @@ impl From<Account> for Record {
             login_name: account.login_name,
             real_name: account.real_name,
             attributes: by_name(account.attributes),
-            referenced: account.referenced,
             kind: match account.kind.as_str() {
                 USER => String::new(),
                 _ => account.kind,
@@ -72,12 +58,9 @@ impl From<Account> for Record {
                 update_time: time(account.update_time),
                 update_address: account.update_address,
                 update_actor: account.update_actor,
-                actors: account.actors,
             },
             has_password: account.has_password,
             etag: account.etag,
-            groups: None,
-            last_login_day: time(account.last_login_day),
         }
     }
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use prost_types::Struct;
 use quorid_api::{AccountName, Reason, proto::ReadOptions};
 use quorid_directory::{
-    DISABLED, GROUP_NAME, LOGIN_NAME, ObjectKind, ObjectSelector, REAL_NAME, Rejection,
+    AttributeNumber, DISABLED, GROUP_NAME, LOGIN_NAME, ObjectKind, ObjectSelector, REAL_NAME,
+    Rejection,
 };
 use quorid_service::{
     ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups, PasswordChange,
@@ -196,12 +197,15 @@ fn selector(kind: ObjectKind, name: &str) -> Result<ObjectSelector, RequestError
     }
 }
 
+/// The attributes that are fields of a resource, and so are not among its `attributes`.
+pub(super) const FIELDS: [AttributeNumber; 4] = [LOGIN_NAME, REAL_NAME, GROUP_NAME, DISABLED];
+
 /// The attributes of an object that have no field of their own.
 pub(crate) fn attributes(shown: &VisibleObject) -> Struct {
     let attributes = shown.object.attributes.iter();
     to_struct(
         attributes
-            .filter(|(number, _)| ![LOGIN_NAME, REAL_NAME, GROUP_NAME, DISABLED].contains(number))
+            .filter(|(number, _)| !FIELDS.contains(number))
             .filter_map(|(number, values)| Some((shown.schema.by_number(*number)?, &values[..]))),
     )
 }

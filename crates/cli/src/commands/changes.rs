@@ -7,22 +7,22 @@ use std::pin::pin;
 
 use clap::Args;
 use futures_util::StreamExt as _;
-use quorid_admin::site::settings::format_duration;
+use quorid_admin::{json::Json, site::settings::format_duration};
 use quorid_api::{
     AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
     proto::{
-        EndChange, ListHistoryResponse, TokenChange,
+        ListHistoryResponse, TokenChange,
         change::{Done, Password},
     },
 };
-use quorid_directory::{DirectorySetting, SettingValueUnit, VisibleAttributes};
-use serde::Serialize;
+use quorid_directory::{DirectorySetting, Schema, SettingValueUnit, VisibleAttributes};
 use start::Start;
 
 use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
+    objects::standard_value,
     record::{author, if_empty, prefixed, time, with_remark},
     terminal::{STRONG, escape},
 };
@@ -84,8 +84,7 @@ pub(crate) struct RevertChangeArgs {
 
 pub(crate) async fn revert(args: RevertChangeArgs, context: &Context) -> CommandResult {
     let change = context.client.revert_change(args.revision, None).await?;
-    let json = DirectoryChangeJson::new(&change);
-    context.out.result(&json, to_text_block(&change))
+    context.out.result(&Json(&change), to_text_block(&change))
 }
 
 pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> CommandResult {
@@ -148,10 +147,9 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
         };
         let page = history_page(&mut object, list).await?;
         for change in &page.changes {
-            let json = DirectoryChangeJson::new(change);
             context
                 .out
-                .record(is_first, &json, || to_text_block(change))?;
+                .record(is_first, &Json(change), || to_text_block(change))?;
             is_first = false;
         }
         remaining = remaining.saturating_sub(page.changes.len());
@@ -205,86 +203,6 @@ pub(crate) fn parse_object_name(name: &str) -> HistoryOf {
     HistoryOf::Account(AccountName::meant_by(name))
 }
 
-/// JSON output for a change of the directory. The fields have the same names as in the API.
-#[derive(Debug, Serialize)]
-struct DirectoryChangeJson<'a> {
-    revision: u64,
-    time: String,
-    actor: &'a str,
-    actor_login_name: &'a str,
-    address: &'a str,
-    done: &'static str,
-    /// Kind of the changed object: `account` or `group`. For a change of the directory as a whole:
-    /// `settings`, `attribute`, `level`, `reserved name`, `certificates`, `sso` or `restore`.
-    kind: &'static str,
-    id: &'a str,
-    display_name: &'a str,
-    attributes: &'a [AttributeChange],
-    password: &'static str,
-    members: Vec<MemberChangeJson<'a>>,
-    groups_left: Vec<&'a str>,
-    groups_joined: Vec<&'a str>,
-    tokens: &'a [TokenChange],
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reverts: Option<u64>,
-    /// The memberships whose expiry changed.
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    ends: &'a [EndChange],
-    #[serde(skip_serializing_if = "str::is_empty")]
-    reason: &'a str,
-}
-
-#[derive(Debug, Serialize)]
-struct MemberChangeJson<'a> {
-    kind: &'static str,
-    id: &'a str,
-    display_name: &'a str,
-    added: bool,
-}
-
-impl<'a> DirectoryChangeJson<'a> {
-    fn new(change: &'a Change) -> Self {
-        Self {
-            revision: change.revision,
-            time: time(change.time),
-            actor: &change.actor,
-            actor_login_name: &change.actor_login_name,
-            address: &change.address,
-            done: action(change),
-            kind: kind(&change.name),
-            id: &change.id,
-            display_name: &change.display_name,
-            attributes: &change.attributes,
-            password: match change.password() {
-                Password::Unspecified | Password::Kept => "kept",
-                Password::Set => "set",
-                Password::Removed => "removed",
-            },
-            members: change
-                .members
-                .iter()
-                .map(|member| MemberChangeJson {
-                    kind: kind(&member.name),
-                    id: &member.id,
-                    display_name: &member.display_name,
-                    added: member.added,
-                })
-                .collect(),
-            groups_left: group_ids(&change.groups_left),
-            groups_joined: group_ids(&change.groups_joined),
-            tokens: &change.tokens,
-            reverts: (change.reverts != 0).then_some(change.reverts),
-            ends: &change.ends,
-            reason: &change.reason,
-        }
-    }
-}
-
-fn group_ids(names: &[String]) -> Vec<&str> {
-    let ids = names.iter().map(|name| name.trim_start_matches("groups/"));
-    ids.collect()
-}
-
 /// Kind of the object that a resource name of the API refers to: `groups/0199...` is a group.
 fn kind(name: &str) -> &'static str {
     match name.split_once('/').map_or(name, |(list, _)| list) {
@@ -313,7 +231,7 @@ fn action(change: &Change) -> &'static str {
 /// Prints a change of the directory on one line, as text or JSON.
 pub(crate) fn print_line(change: &Change, context: &Context) -> CommandResult {
     if context.out.is_json() {
-        return context.out.json(&DirectoryChangeJson::new(change));
+        return context.out.json(&Json(change));
     }
     let details = prefixed(": ", &details(change).join("; "));
     context.out.line(format!(
@@ -397,8 +315,11 @@ fn details(change: &Change) -> Vec<String> {
         ("left group", &change.groups_left),
         ("is in group", &change.groups_joined),
     ] {
-        let groups = group_ids(groups).into_iter();
-        details.extend(groups.map(|group| format!("{what} {}", escape(group))));
+        for id in groups.iter().map(|name| name.trim_start_matches("groups/")) {
+            let group = change.groups.iter().find(|group| group.id == id);
+            let name = group.map_or(id, |group| group.name.as_str());
+            details.push(format!("{what} {}", escape(name)));
+        }
     }
     let tokens = change.tokens.iter().map(token_detail);
     details.extend(tokens.map(|text| escape(&text).into_owned()));
@@ -446,10 +367,13 @@ fn with_units(change: &AttributeChange) -> AttributeChange {
 /// Describes the old and new values of a changed attribute, as in `phone: +351 21 -> +351 22`. If
 /// the old values are unknown, only the new ones are shown.
 fn describe_values(change: &AttributeChange) -> String {
-    let name = change.attribute.replace('_', " ");
+    let name = Schema::standard_name(&change.attribute).replace('_', " ");
     let name = escape(&name);
     let display = |values: &[String]| {
-        let values: Vec<_> = values.iter().map(|value| escape(value)).collect();
+        let values = values
+            .iter()
+            .map(|value| standard_value(&change.attribute, value));
+        let values: Vec<_> = values.map(escape).collect();
         values.join(", ")
     };
     match (change.before.as_slice(), change.after.as_slice()) {
@@ -514,11 +438,11 @@ mod tests {
         let text = anstream::adapter::strip_str(&to_text_block(&change())).to_string();
         assert_eq!(
             text,
-            "2026-11-18T11:06:40Z  account ana\\u{1b}[2J changed by operator certificate \"olga\" from \
+            "2026-11-18T11:06:40Z  account ana\\u{1b}[2J changed by admin certificate \"olga\" from \
              127.0.0.1:50000\n\
              \x20 revision 17\n\
              \x20 phone: +351 21 -> +351 22, +351 23\n\
-             \x20 real name: Ana\n\
+             \x20 full name: Ana\n\
              \x20 title: Head -> nothing\n\
              \x20 password set\n\
              \x20 member + group staff\n\
@@ -562,13 +486,13 @@ mod tests {
 
     #[test]
     fn json_has_what_the_text_has() {
-        let json = serde_json::to_value(DirectoryChangeJson::new(&change())).expect("JSON");
+        let json = quorid_admin::json::to_value(&change());
         assert_eq!(json["revision"], 17);
-        assert_eq!(json["kind"], "account");
+        assert_eq!(json["action"], "changed");
         assert_eq!(json["password"], "set");
         assert_eq!(json["attributes"][0]["before"][0], "+351 21");
         assert_eq!(json["members"][0]["added"], true);
-        assert_eq!(json.get("reverts"), None);
+        assert_eq!(json["undoes"], 0);
     }
 
     #[test]
@@ -578,7 +502,7 @@ mod tests {
             display_name: "single sign-on".to_owned(),
             ..Change::default()
         };
-        assert_eq!(DirectoryChangeJson::new(&change).kind, "sso");
+        assert_eq!(kind(&change.name), "sso");
         assert_eq!(summary(&change), "single sign-on changed");
     }
 

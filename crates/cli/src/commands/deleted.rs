@@ -1,27 +1,23 @@
 //! `quorid restore`, `quorid purge` and `quorid free-name`, and the lists of deleted objects and
 //! reserved usernames.
 
-use std::{io::IsTerminal as _, path::Path};
+use std::{io::IsTerminal as _, path::Path, pin::pin};
 
 use clap::Args;
 use futures_util::TryStreamExt as _;
+use quorid_admin::json::Json;
 use quorid_api::{
-    Account, AccountName, Client, DeletedObject, Error, GroupName, HistoryOf, Read, Reason,
-    ReservedName,
+    AccountName, Client, DeletedObject, Error, GroupName, HistoryOf, Read, Reason, ReservedName,
     proto::{deleted_object, restore_response},
 };
-use serde::Serialize;
 
 use crate::{
-    commands::{
-        changes::parse_object_name,
-        group::{self, GroupRecord},
-        restore::TargetOptions,
-    },
+    commands::{changes::parse_object_name, restore::TargetOptions},
     shared::{
         context::Context,
         errors::{CommandFailure, CommandResult},
-        record::{AccountRecord, author, time},
+        objects::Printer,
+        record::{author, time},
         terminal::{ask_yes_no, escape, require_confirmation},
     },
 };
@@ -87,6 +83,7 @@ pub(crate) struct ReleaseArgs {
 }
 
 pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResult {
+    let printer = Printer::new(Read::Linearizable, context).await?;
     let restored = with_account_or_group(&args.of, &context.client, async |client, object| {
         client.restore(object, None).await
     })
@@ -100,10 +97,8 @@ pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResu
         }
     })?;
     match restored.object {
-        Some(restore_response::Object::Account(account)) => {
-            AccountRecord::from(account).show(context)
-        }
-        Some(restore_response::Object::Group(group)) => group::show_without_members(group, context),
+        Some(restore_response::Object::Account(account)) => printer.account(account),
+        Some(restore_response::Object::Group(group)) => printer.group(group, None),
         None => Err(CommandFailure::fault(
             "the server's response does not say what was restored",
         )),
@@ -153,118 +148,45 @@ async fn with_account_or_group<T>(
 
 /// Prints the deleted accounts and groups that can be restored, one per line.
 pub(crate) async fn list(read: Read, context: &Context) -> CommandResult {
-    let objects = context.client.deleted(read).map_ok(DeletedObjectJson::from);
-    context.out.list(objects, DeletedObjectJson::to_text).await
+    let mut objects = pin!(context.client.deleted(read));
+    while let Some(deleted) = objects.try_next().await? {
+        context
+            .out
+            .result(&Json(&deleted), escape(&describe_deleted(&deleted)))?;
+    }
+    context.out.flush()
+}
+
+fn describe_deleted(deleted: &DeletedObject) -> String {
+    let object = match &deleted.object {
+        Some(deleted_object::Object::Account(account)) => format!("account {}", account.login_name),
+        Some(deleted_object::Object::Group(group)) => format!("group {}", group.group_name),
+        None => "unknown object".to_owned(),
+    };
+    format!(
+        "{object}  deleted {} by {}, can be restored until {}",
+        time(deleted.delete_time),
+        author(&deleted.delete_actor, &deleted.delete_actor_login_name),
+        time(deleted.restorable_until),
+    )
 }
 
 /// Prints the reserved usernames, one per line.
 pub(crate) async fn list_reserved(read: Read, context: &Context) -> CommandResult {
-    let names = context.client.reserved_names(read);
-    let names = names.map_ok(ReservedUsernameJson::from);
-    context.out.list(names, ReservedUsernameJson::to_text).await
-}
-
-/// JSON output for a deleted account or group. The fields have the same names as in the API.
-#[derive(Debug, Serialize)]
-struct DeletedObjectJson {
-    /// Kind of the deleted object: `account` or `group`.
-    object_kind: &'static str,
-    #[serde(flatten)]
-    object: ObjectOutput,
-    delete_time: String,
-    delete_actor: String,
-    delete_address: String,
-    restorable_until: String,
-    revision: u64,
-    #[serde(skip)]
-    name: String,
-    #[serde(skip)]
-    author: String,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
-enum ObjectOutput {
-    Account(Box<AccountRecord>),
-    Group(Box<GroupRecord>),
-}
-
-impl From<DeletedObject> for DeletedObjectJson {
-    fn from(deleted: DeletedObject) -> Self {
-        let account_parts = |account: Account| {
-            let name = account.login_name.clone();
-            (
-                "account",
-                name,
-                ObjectOutput::Account(Box::new(account.into())),
-            )
-        };
-        let (object_kind, name, object) = match deleted.object {
-            Some(deleted_object::Object::Group(group)) => {
-                let name = group.group_name.clone();
-                ("group", name, ObjectOutput::Group(Box::new(group.into())))
-            }
-            Some(deleted_object::Object::Account(account)) => account_parts(account),
-            None => account_parts(Account::default()),
-        };
-        Self {
-            object_kind,
-            object,
-            delete_time: time(deleted.delete_time),
-            author: author(&deleted.delete_actor, &deleted.delete_actor_login_name),
-            delete_actor: deleted.delete_actor,
-            delete_address: deleted.delete_address,
-            restorable_until: time(deleted.restorable_until),
-            revision: deleted.revision,
-            name,
-        }
+    let mut names = pin!(context.client.reserved_names(read));
+    while let Some(name) = names.try_next().await? {
+        context
+            .out
+            .result(&Json(&name), escape(&describe_reserved(&name)))?;
     }
+    context.out.flush()
 }
 
-impl DeletedObjectJson {
-    fn to_text(&self) -> String {
-        format!(
-            "{} {}  deleted {} by {}, can be restored until {}",
-            self.object_kind,
-            escape(&self.name),
-            self.delete_time,
-            escape(&self.author),
-            self.restorable_until,
-        )
-    }
-}
-
-/// JSON output for a reserved username. The fields have the same names as in the API.
-#[derive(Debug, Serialize)]
-struct ReservedUsernameJson {
-    login_name: String,
-    owner_id: String,
-    /// Username of the account that owns the reserved name. Empty if that account no longer exists.
-    owner_login_name: String,
-    reserved_until: String,
-}
-
-impl From<ReservedName> for ReservedUsernameJson {
-    fn from(name: ReservedName) -> Self {
-        Self {
-            login_name: name.login_name,
-            owner_id: name.owner.trim_start_matches("accounts/").to_owned(),
-            owner_login_name: name.owner_login_name,
-            reserved_until: time(name.reserved_until),
-        }
-    }
-}
-
-impl ReservedUsernameJson {
-    fn to_text(&self) -> String {
-        let owner = match self.owner_login_name.as_str() {
-            "" => "an account that no longer exists".to_owned(),
-            name => format!("account {}", escape(name)),
-        };
-        format!(
-            "{}  reserved for {owner} until {}",
-            escape(&self.login_name),
-            self.reserved_until,
-        )
-    }
+fn describe_reserved(name: &ReservedName) -> String {
+    let owner = match name.owner_login_name.as_str() {
+        "" => "an account that no longer exists".to_owned(),
+        owner => format!("account {owner}"),
+    };
+    let until = time(name.reserved_until);
+    format!("{}  reserved for {owner} until {until}", name.login_name)
 }

@@ -1,10 +1,14 @@
 //! `quorid get`: lists accounts, groups, deleted objects or reserved usernames.
 
-use std::{collections::BTreeMap, pin::pin};
+use std::pin::pin;
 
 use clap::{Args, ValueEnum};
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
-use quorid_api::{Account, AccountKinds, Error, Read};
+use futures_util::TryStreamExt as _;
+use quorid_admin::model::names::{default_name, values};
+use quorid_api::{Account, AccountKinds, Read};
+use quorid_directory::{LoginBlock, MAIL};
+use quorid_lab::table::{TextColumn, TextTable};
+use serde_json::json;
 
 use crate::{
     commands::{deleted, group},
@@ -12,7 +16,7 @@ use crate::{
         consistency::ConsistencyOptions,
         context::Context,
         errors::{CommandFailure, CommandResult},
-        record::AccountRecord,
+        objects::{Printer, account_text, login_block},
         terminal::escape,
     },
 };
@@ -27,6 +31,23 @@ Examples:
   quorid get groups                          the names of the groups, one per line
   quorid get deleted                         what can be restored, and until when
   quorid get reserved                        reserved usernames";
+
+pub(crate) const USERNAME: TextColumn<Account> = ("username", |account| account.login_name.clone());
+pub(crate) const FULL_NAME: TextColumn<Account> =
+    ("full name", |account| account.real_name.clone());
+pub(crate) const EMAIL: TextColumn<Account> = ("email", |account| {
+    let emails = values(&account.attributes, default_name(MAIL));
+    emails.first().cloned().unwrap_or_default()
+});
+pub(crate) const STATUS: TextColumn<Account> = ("status", |account| {
+    let status = match login_block(account) {
+        None => "active",
+        Some(LoginBlock::Disabled) => "disabled",
+        Some(LoginBlock::Expired) => "expired",
+        Some(LoginBlock::NotYetValid) => "not started",
+    };
+    status.to_owned()
+});
 
 #[derive(Args, Debug)]
 pub(crate) struct ListObjectsArgs {
@@ -61,8 +82,6 @@ enum ListedObjectKind {
 pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let filter = args.filter.as_deref().unwrap_or_default();
-    let client = &context.client;
-    let all = || client.accounts_of(AccountKinds::Unspecified, filter, read);
     match args.what {
         ListedObjectKind::Groups | ListedObjectKind::Deleted | ListedObjectKind::Reserved
             if args.filter.is_some() =>
@@ -74,50 +93,93 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
         ListedObjectKind::Groups => group::list(read, context).await,
         ListedObjectKind::Deleted => deleted::list(read, context).await,
         ListedObjectKind::Reserved => deleted::list_reserved(read, context).await,
-        ListedObjectKind::Users => usernames(AccountKinds::Persons, filter, read, context).await,
-        ListedObjectKind::Services => {
-            usernames(AccountKinds::Services, filter, read, context).await
+        ListedObjectKind::Users => {
+            list(AccountKinds::Persons, Text::Username, filter, read, context).await
         }
-        ListedObjectKind::Uuids => fields(all(), context, |object| object.id, "id").await,
-        ListedObjectKind::All => records(all(), context).await,
+        ListedObjectKind::Services => {
+            list(
+                AccountKinds::Services,
+                Text::Username,
+                filter,
+                read,
+                context,
+            )
+            .await
+        }
+        ListedObjectKind::All => {
+            list(
+                AccountKinds::Unspecified,
+                Text::AllFields,
+                filter,
+                read,
+                context,
+            )
+            .await
+        }
+        ListedObjectKind::Uuids => {
+            let accounts = context
+                .client
+                .accounts_of(AccountKinds::Unspecified, filter, read);
+            let mut accounts = pin!(accounts);
+            while let Some(account) = accounts.try_next().await? {
+                context
+                    .out
+                    .result(&json!({"id": account.id}), escape(&account.id))?;
+            }
+            context.out.flush()
+        }
     }
 }
 
-/// Prints the usernames of the accounts of these kinds that match `filter`, which may be empty.
-pub(crate) async fn usernames(
+/// The text that a list has for each account.
+#[derive(Clone, Copy)]
+enum Text {
+    Username,
+    AllFields,
+}
+
+/// Prints the accounts of these kinds that match `filter`, which may be empty, as they arrive.
+async fn list(
     kinds: AccountKinds,
+    text: Text,
     filter: &str,
     read: Read,
     context: &Context,
 ) -> CommandResult {
-    let accounts = context.client.accounts_of(kinds, filter, read);
-    let username = |account: Account| account.login_name;
-    fields(accounts, context, username, "login_name").await
-}
-
-/// Prints one field of each account, such as its username. `json_key` names it in JSON output.
-async fn fields(
-    accounts: impl Stream<Item = Result<Account, Error>>,
-    context: &Context,
-    field: fn(Account) -> String,
-    json_key: &str,
-) -> CommandResult {
-    let fields = accounts.map_ok(|account| BTreeMap::from([(json_key, field(account))]));
-    let text = |field: &BTreeMap<_, String>| escape(&field[json_key]).into_owned();
-    context.out.list(fields, text).await
-}
-
-async fn records(
-    accounts: impl Stream<Item = Result<Account, Error>>,
-    context: &Context,
-) -> CommandResult {
     let out = context.out;
-    let mut accounts = pin!(accounts);
-    let mut is_first = true;
-    while let Some(account) = accounts.next().await {
-        let record = AccountRecord::from(account?);
-        out.record(is_first, &record, || record.to_text())?;
-        is_first = false;
+    let printer = Printer::new(read, context).await?;
+    let mut accounts = pin!(context.client.accounts_of(kinds, filter, read));
+    let mut separator = "";
+    while let Some(account) = accounts.try_next().await? {
+        if out.is_json() {
+            out.json(&printer.account_json(account))?;
+            continue;
+        }
+        match text {
+            Text::Username => out.line(escape(&account.login_name))?,
+            Text::AllFields => out.line(format!("{separator}{}", account_text(&account)))?,
+        }
+        separator = "\n";
     }
     out.flush()
+}
+
+/// Like [`list`], but the text is a table.
+pub(crate) async fn table(
+    kinds: AccountKinds,
+    columns: &[TextColumn<Account>],
+    filter: &str,
+    read: Read,
+    context: &Context,
+) -> CommandResult {
+    if context.out.is_json() {
+        return list(kinds, Text::AllFields, filter, read, context).await;
+    }
+    let headers: Vec<_> = columns.iter().map(|(header, _)| *header).collect();
+    let mut table = TextTable::new(&headers);
+    let mut accounts = pin!(context.client.accounts_of(kinds, filter, read));
+    while let Some(account) = accounts.try_next().await? {
+        table.row(columns.iter().map(|(_, cell)| cell(&account)));
+    }
+    context.out.line(table.to_string())
 }

@@ -4,17 +4,15 @@ mod files;
 mod requests;
 mod rule;
 
-use std::{collections::BTreeMap, convert::Infallible, process::ExitCode};
+use std::{convert::Infallible, pin::pin, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
 use quorid_admin::authentication::requirement::{Scope, Warnings};
 use quorid_api::{
-    AccountName, AddTimedMembers, AttributeEdit, ChangeMembers, DeleteGroup, Error, Group,
-    GroupName, Member, MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
-    proto::ReferencedAccount,
+    AccountName, AddTimedMembers, AttributeEdit, ChangeMembers, DeleteGroup, Error, GroupName,
+    MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
 };
-use serde::Serialize;
 
 use crate::{
     commands::{
@@ -26,8 +24,8 @@ use crate::{
         consistency::ConsistencyOptions,
         context::Context,
         errors::{CommandFailure, CommandResult},
+        objects::Printer,
         options::ConnectionOptions,
-        record::{self, Fields, Stamps},
         run::{ClientArgs, client},
         terminal::escape,
     },
@@ -48,7 +46,7 @@ Examples:
 const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid group show staff                    includes its direct members
-  quorid group show staff --output json | jq -r '.members[].login_name'";
+  quorid group show staff --output json | jq -r '.members[].name'";
 
 const MODIFY_EXAMPLES: &str = "\
 Examples:
@@ -318,13 +316,14 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
     let edits: Vec<_> = edits.collect();
     let scope = Scope::Group(None, members);
     let warnings = Warnings::for_edits(&context.client, &edits, scope).await;
+    let printer = Printer::new(Read::Linearizable, context).await?;
     let client = context.client(args.dry_run);
     let group = client
         .create_group_with_members(new, initial_members)
         .await?;
     context.out.warn_all(warnings.0);
     if context.out.is_json() || args.dry_run {
-        return show_without_members(group, context);
+        return printer.group(group, None);
     }
     context.out.line(escape(&group.id))
 }
@@ -344,10 +343,11 @@ async fn update(
     };
     let scope = Scope::Group(Some(change.group.clone()), members.clone());
     let warnings = Warnings::for_edits(&context.client, &change.edits, scope).await;
+    let printer = Printer::new(Read::Linearizable, context).await?;
     let client = context.client(options.dry_run);
     let changed = client.update_group_with_members(change, members).await?;
     context.out.warn_all(warnings.0);
-    show_without_members(changed, context)
+    printer.group(changed, None)
 }
 
 async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
@@ -364,8 +364,9 @@ async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
         reason: args.reason.unwrap_or_default(),
         request_id: None,
     };
+    let printer = Printer::new(Read::Linearizable, context).await?;
     let client = context.client(args.members.options.dry_run);
-    show_without_members(client.add_timed_members(change).await?, context)
+    printer.group(client.add_timed_members(change).await?, None)
 }
 
 async fn change_members(
@@ -381,9 +382,10 @@ async fn change_members(
         remove,
         request_id: None,
     };
+    let printer = Printer::new(Read::Linearizable, context).await?;
     let client = context.client(args.options.dry_run);
     match client.change_members(change).await {
-        Ok(group) => show_without_members(group, context),
+        Ok(group) => printer.group(group, None),
         // This program sends well-formed messages, so the message was too large.
         Err(Error::Rejected(why)) if why.reason == Reason::InvalidMessage => {
             Err(CommandFailure::from(why).hint(
@@ -410,133 +412,18 @@ async fn delete(args: DeleteGroupArgs, context: &Context) -> CommandResult {
 async fn show(args: ShowGroupArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let name = GroupName::Name(args.group_name);
+    let printer = Printer::new(read, context).await?;
     let group = context.client.get_group(&name, read).await?;
     let members: Vec<_> = context.client.members(name, read).try_collect().await?;
-    show_with(group, Some(&members), context)
-}
-
-/// Shows a group after a change, without its members, because there may be many.
-pub(crate) fn show_without_members(group: Group, context: &Context) -> CommandResult {
-    show_with(group, None, context)
-}
-
-fn show_with(group: Group, members: Option<&[Member]>, context: &Context) -> CommandResult {
-    let record = &GroupRecord::from(group);
-    let text = record.to_text(members);
-    let members = members.map(|members| members.iter().map(GroupMemberJson::new).collect());
-    context.show(&GroupJson { record, members }, text)
-}
-
-/// The fields of a group, with their names in the API.
-#[derive(Debug, Serialize)]
-pub(crate) struct GroupRecord {
-    pub(crate) group_name: String,
-    /// Values of each attribute except the group's name, by the name of the attribute.
-    attributes: BTreeMap<String, Vec<String>>,
-    #[serde(skip)]
-    referenced: Vec<ReferencedAccount>,
-    /// Names of the groups that this group is a member of, if they were requested.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    groups: Vec<String>,
-    id: String,
-    #[serde(flatten)]
-    stamps: Stamps,
-    etag: String,
-}
-
-/// JSON output for a group: its fields, its members if they were read, and the highest revision
-/// that the client has seen.
-#[derive(Serialize)]
-struct GroupJson<'a> {
-    #[serde(flatten)]
-    record: &'a GroupRecord,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    members: Option<Vec<GroupMemberJson<'a>>>,
-}
-
-#[derive(Serialize)]
-struct GroupMemberJson<'a> {
-    #[serde(skip_serializing_if = "str::is_empty")]
-    login_name: &'a str,
-    #[serde(skip_serializing_if = "str::is_empty")]
-    group_name: &'a str,
-    id: &'a str,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    end_time: String,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    origins: &'a [String],
-}
-
-impl<'a> GroupMemberJson<'a> {
-    fn new(member: &'a Member) -> Self {
-        Self {
-            login_name: &member.login_name,
-            group_name: &member.group_name,
-            id: &member.id,
-            end_time: record::time(member.end_time),
-            origins: automatic_origins(member),
-        }
-    }
-}
-
-/// Returns the origins of a membership, which say what added the member, such as a rule or a sync.
-/// Empty if the member was only added manually, which is not worth showing.
-fn automatic_origins(member: &Member) -> &[String] {
-    if member.origins == ["manual"] {
-        &[]
-    } else {
-        &member.origins
-    }
-}
-
-impl From<Group> for GroupRecord {
-    fn from(group: Group) -> Self {
-        Self {
-            group_name: group.group_name,
-            attributes: record::by_name(group.attributes),
-            referenced: group.referenced,
-            groups: group.groups,
-            id: group.id,
-            stamps: Stamps {
-                create_time: record::time(group.create_time),
-                create_address: group.create_address,
-                create_actor: group.create_actor,
-                update_time: record::time(group.update_time),
-                update_address: group.update_address,
-                update_actor: group.update_actor,
-                actors: group.actors,
-            },
-            etag: group.etag,
-        }
-    }
-}
-
-impl GroupRecord {
-    /// Describes the group in a block of text, with one line for each of the given members.
-    pub(crate) fn to_text(&self, members: Option<&[Member]>) -> String {
-        let mut rows = Fields::default();
-        rows.push("id", &self.id);
-        rows.push("group name", &self.group_name);
-        rows.attributes(&self.attributes, &self.referenced);
-        rows.all("member of", &self.groups);
-        rows.stamps(&self.stamps);
-        rows.push("etag", &self.etag);
-        for member in members.into_iter().flatten() {
-            let until = member.end_time.map(|end| format!("until {end}"));
-            let remarks = automatic_origins(member).iter().cloned().chain(until);
-            let remark = remarks.collect::<Vec<_>>().join(", ");
-            let (label, name) = match member.group_name.as_str() {
-                "" => ("member", member.login_name.as_str()),
-                name => ("member group", name),
-            };
-            rows.push(label, &record::with_remark(name, &remark));
-        }
-        rows.to_text()
-    }
+    printer.group(group, Some(&members))
 }
 
 pub(crate) async fn list(read: Read, context: &Context) -> CommandResult {
-    let groups = context.client.groups(read).map_ok(GroupRecord::from);
-    let name = |group: &GroupRecord| escape(&group.group_name).into_owned();
-    context.out.list(groups, name).await
+    let printer = Printer::new(read, context).await?;
+    let mut groups = pin!(context.client.groups(read));
+    while let Some(group) = groups.try_next().await? {
+        let name = escape(&group.group_name).into_owned();
+        context.out.result(&printer.group_json(group), name)?;
+    }
+    context.out.flush()
 }

@@ -4,10 +4,11 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use quorid_api::{AccountKinds, AccountName, Read};
+use quorid_formats::SERVICE;
 
 use crate::{
     commands::{
-        get,
+        get::{self, EMAIL, STATUS, USERNAME},
         user::{
             create::{self, CreateAccountArgs},
             delete::{self, DeleteAccountArgs},
@@ -19,9 +20,9 @@ use crate::{
         consistency::ConsistencyOptions,
         context::Context,
         errors::{CommandFailure, CommandResult},
+        objects::Printer,
         options::ConnectionOptions,
         password::PasswordOptions,
-        record::{AccountRecord, SERVICE},
         run::{ClientArgs, client},
         terminal::escape,
     },
@@ -35,8 +36,10 @@ Examples:
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid service list                        the usernames, one per line
-  quorid service list --where 'disabled=true'";
+  quorid service list
+  quorid service list --where 'disabled=true'
+
+For scripts, use --output json, or `quorid get services` for one username per line.";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
@@ -62,7 +65,7 @@ pub(crate) enum ServiceCommand {
     /// Creates a service account and prints its UUID
     #[command(after_help = CREATE_EXAMPLES)]
     Create(ClientArgs<CreateServiceAccountArgs>),
-    /// Lists the usernames of all service accounts
+    /// Lists service accounts with their email addresses and status
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListServiceAccountsArgs>),
     /// Shows a service account
@@ -128,7 +131,8 @@ impl ServiceCommand {
             Self::List(c) => client(outer, c, async |args, context| {
                 let read = args.read.read(context)?;
                 let filter = args.filter.unwrap_or_default();
-                get::usernames(AccountKinds::Services, &filter, read, context).await
+                let columns = [USERNAME, EMAIL, STATUS];
+                get::table(AccountKinds::Services, &columns, &filter, read, context).await
             }),
             Self::Show(c) => client(outer, c, async |args, context| {
                 let read = args.read.read(context)?;
@@ -159,8 +163,8 @@ async fn set_disabled(
     context: &Context,
 ) -> CommandResult {
     let service = require_service(&args.login_name, Read::Linearizable, context).await?;
-    let account = disable::set_disabled(service, value, &context.client).await?;
-    AccountRecord::from(account).show(context)
+    let printer = Printer::new(Read::Linearizable, context).await?;
+    printer.account(disable::set_disabled(service, value, &context.client).await?)
 }
 
 /// Resolves a username or UUID. Fails if the account is a user instead of a service account.

@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use quorid_api::AccountKinds;
 
-use super::get;
+use super::get::{self, EMAIL, FULL_NAME, STATUS, USERNAME};
 use crate::shared::{
     consistency::ConsistencyOptions,
     options::ConnectionOptions,
@@ -26,10 +26,10 @@ use crate::shared::{
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid user list                        usernames, one per line
+  quorid user list
   quorid user list --where department=Sales
 
-`quorid service list` lists service accounts, and `quorid get all` prints all fields.";
+For scripts, use --output json, or `quorid get users` for one username per line.";
 
 /// The commands that also work without the noun.
 #[derive(Debug, Subcommand)]
@@ -53,7 +53,7 @@ pub(crate) enum Verb {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
-    /// Lists the usernames of all users
+    /// Lists users with their email addresses and status
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListArgs>),
     /// Shows an account by username, email address or UUID
@@ -81,7 +81,8 @@ impl UserCommand {
             Self::List(c) => client(outer, c, async |args, context| {
                 let read = args.read.read(context)?;
                 let filter = args.filter.unwrap_or_default();
-                get::usernames(AccountKinds::Persons, &filter, read, context).await
+                let columns = [USERNAME, FULL_NAME, EMAIL, STATUS];
+                get::table(AccountKinds::Persons, &columns, &filter, read, context).await
             }),
             Self::Show(c) => client(outer, c, lookup::run),
             Self::Inactive(c) => client(outer, c, inactive::run),

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use prost::{DecodeError, Message as _};
+use quorid_admin::export::record::Record;
 use quorid_api::{Account, ClusterView, ServerStatus, fuzzing as client, proto::ReferencedAccount};
 use quorid_corpus::{seed, sequence};
 use quorid_directory::Schema;
@@ -18,7 +19,7 @@ use crate::{
     shared::{
         destination::csv_line,
         errors::CommandFailure,
-        record::AccountRecord,
+        objects::{AccountJson, account_text},
         terminal::{STRONG, to_json},
     },
 };
@@ -62,16 +63,17 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
             assert_harmless(&json(&status::to_json(&view, &members, None)));
         }
         _ => {
-            let record = AccountRecord::from(Account::decode(bytes)?);
-            let text = record.to_text();
+            let account = Account::decode(bytes)?;
+            let text = account_text(&account);
             // Remove the program's own escape codes for bold type before checking the output for
             // control characters.
             let plain = [format!("{STRONG}"), format!("{STRONG:#}")]
                 .iter()
                 .fold(text, |text, style| text.replace(style, ""));
             assert_harmless(&plain);
-            assert_harmless(&json(&record));
-            csv_line(&record.0.values(Schema::builtin()));
+            assert_harmless(&json(&AccountJson::new(account.clone(), Schema::builtin())));
+            let record = Record::from(account);
+            csv_line(&record.values(Schema::builtin()));
             quorid_admin::export::json_line(&record).expect("JSON has every text");
         }
     }

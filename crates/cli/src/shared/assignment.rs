@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use quorid_api::{Attribute, AttributeEdit};
 
-/// Name and value of an attribute, parsed from an option such as `--set mail=ana@example.org`.
+/// Name and value of an attribute, parsed from an option such as `--set email=ana@example.org`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AttributeAssignment {
     pub(crate) attribute: String,
@@ -35,7 +35,7 @@ pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// Whether a command-line argument looks like `attribute=value`, such as `mail=ana@example.org`,
+/// Whether a command-line argument looks like `attribute=value`, such as `email=ana@example.org`,
 /// and not like a user's name.
 pub(crate) fn looks_like_assignment(text: &str) -> bool {
     let name = text.split_once('=').map_or("", |(name, _)| name);

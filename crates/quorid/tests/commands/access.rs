@@ -132,7 +132,7 @@ async fn a_report_says_who_gets_in_why_and_since_when() {
     );
     let csv = site.run(&format!("{period} --csv -"));
     assert!(
-        csv.contains(",lima,'=1+<b>Ana,lost,app,payroll,team > staff,,clerk,\"operator"),
+        csv.contains(",lima,'=1+<b>Ana,lost,app,payroll,team > staff,,clerk,\"admin"),
         "{csv}"
     );
 

@@ -326,8 +326,7 @@ async fn an_api_can_require_a_second_factor() {
         "--api",
         "https://billing.example.org",
     ]);
-    let is_required =
-        || directory.lookup("billing")["attributes"]["needs_second_factor"][0] == "true";
+    let is_required = || directory.lookup("billing")["attributes"]["needs_second_factor"] == true;
     directory.succeed(&["mfa", "require", "--app", "billing", "--yes"]);
     assert!(is_required());
     directory.succeed(&["mfa", "waive", "--app", "billing"]);

@@ -3,6 +3,8 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use quorid_admin::json::to_value;
+use quorid_api::proto::GetUserRequest;
 use quorid_directory::{
     AttributeNumber, AttributeProperties, AttributeSyntax, Definition, OauthSyntax, ObjectKind,
     ReadAccess, Schema, SchemaAttribute, WriteAccess,
@@ -152,12 +154,30 @@ fn with_attributes_of_site(directory: &CliTestCluster) -> Schema {
     schema
 }
 
-/// Values of an attribute in the JSON output of `quorid lookup`.
+/// Value of an attribute in the JSON output of `quorid lookup`.
 fn shown(account: &Value, attribute: &SchemaAttribute) -> Value {
-    match account.get(&*attribute.name) {
-        Some(Value::String(value)) => Value::from(vec![value.clone()]),
-        Some(other) => panic!("{}: {other}", attribute.name),
-        None => account["attributes"][&*attribute.name].clone(),
+    match &*attribute.name {
+        "login_name" => account["username"].clone(),
+        "real_name" => account["full_name"].clone(),
+        "disabled" => account["disabled"].clone(),
+        name => account["attributes"][name].clone(),
+    }
+}
+
+/// The JSON value that an attribute has with its samples.
+fn typed_samples(attribute: &SchemaAttribute, bosses: &TestAccountIdsByUsername) -> Value {
+    let typed = |sample: &String| {
+        if [AttributeSyntax::Flag, AttributeSyntax::PosixNumber].contains(&attribute.syntax) {
+            serde_json::from_str(sample).expect("a boolean or a number")
+        } else {
+            Value::from(bosses.id_of(attribute, sample))
+        }
+    };
+    let mut values: Vec<Value> = samples(attribute).iter().map(typed).collect();
+    if attribute.values_max == 1 {
+        values.remove(0)
+    } else {
+        Value::from(values)
     }
 }
 
@@ -175,11 +195,7 @@ async fn every_attribute_of_the_schema_works_in_every_interface() {
             directory.succeed(&["modify", "ana", "--add", &assignment]);
         }
         let account = directory.lookup("ana");
-        let samples = samples(attribute).into_iter();
-        let expected: Vec<_> = samples
-            .map(|sample| bosses.id_of(attribute, &sample))
-            .collect();
-        let expected = Value::from(expected);
+        let expected = typed_samples(attribute, &bosses);
         assert_eq!(shown(&account, attribute), expected, "{}", attribute.name);
     }
     let text = directory.succeed(&["lookup", "ana"]);
@@ -189,6 +205,14 @@ async fn every_attribute_of_the_schema_works_in_every_interface() {
     }
 
     let before = directory.lookup("ana");
+    let admin = directory.cluster.admin().expect("a client");
+    let request = GetUserRequest {
+        name: "accounts/login:ana".to_owned(),
+        read: None,
+    };
+    let mut of_api = to_value(&admin.call(request).await.expect("the user"));
+    of_api["revision"] = before["revision"].clone();
+    assert_eq!(before, of_api, "the command prints the API's object");
     for format in ["csv", "jsonl"] {
         let file = directory.file(&format!("accounts.{format}"));
         export(&directory, &file);
@@ -205,9 +229,10 @@ async fn every_attribute_of_the_schema_works_in_every_interface() {
     for attribute in of_accounts().filter(|attribute| !attribute.required) {
         directory.succeed(&["modify", "ana", "--clear", &attribute.name]);
         let account = directory.lookup("ana");
+        let cleared = (attribute.name == "disabled").then_some(false);
         assert_eq!(
             shown(&account, attribute),
-            Value::Null,
+            Value::from(cleared),
             "{}",
             attribute.name
         );
@@ -233,11 +258,9 @@ async fn a_service_is_an_account_without_what_only_users_have() {
     ];
     directory.succeed(&[&words[..], &["--password-file", &password]].concat());
     let gitea = directory.lookup("gitea");
-    assert_eq!(
-        (&gitea["kind"], &gitea["real_name"]),
-        (&Value::from("service"), &Value::from(""))
-    );
-    assert_eq!(directory.lookup("ana")["kind"], Value::Null);
+    assert_eq!(gitea["name"], "gitea");
+    assert_eq!(gitea.get("full_name"), None);
+    assert_eq!(directory.lookup("ana").get("name"), None);
     assert!(directory.succeed(&["lookup", "gitea"]).contains("service"));
     for (what, expected) in [("users", "ana\n"), ("services", "gitea\n")] {
         assert_eq!(directory.succeed(&["get", what]), expected);
@@ -251,9 +274,7 @@ async fn a_service_is_an_account_without_what_only_users_have() {
     let shown = directory.succeed(&["group", "show", "bots", "--output", "json"]);
     let shown: Value = serde_json::from_str(&shown).expect("JSON");
     let names = shown["members"].as_array().expect("members").iter();
-    let names: Vec<_> = names
-        .map(|account| account["login_name"].as_str())
-        .collect();
+    let names: Vec<_> = names.map(|account| account["name"].as_str()).collect();
     assert_eq!(names, [Some("ana"), Some("gitea")]);
 
     for (words, reason) in [
@@ -286,7 +307,7 @@ async fn a_service_is_an_account_without_what_only_users_have() {
         directory.succeed(&["import", &file, "--dry-run"]);
         directory.succeed(&["import", &file]);
         let after = directory.lookup("gitea");
-        for key in ["kind", "attributes", "login_name", "real_name"] {
+        for key in ["name", "disabled", "attributes"] {
             assert_eq!(after[key], gitea[key], "{key} in {format}");
         }
     }
@@ -319,8 +340,10 @@ async fn export_and_import_service(omitted: &[&str]) {
                 .iter()
                 .map(|sample| format!("--set={}={sample}", attribute.name)),
         );
-        let values = samples.iter().map(|sample| bosses.id_of(attribute, sample));
-        expected.insert(attribute.name.to_string(), values.collect());
+        expected.insert(
+            attribute.name.to_string(),
+            typed_samples(attribute, &bosses),
+        );
     }
     assert!(expected.contains_key("client_key"));
     let expected = Value::from(expected);
@@ -374,13 +397,9 @@ async fn groups_have_attributes_of_the_site_and_files_of_groups_too() {
     };
     let before = show();
     for attribute in of_site() {
-        let samples = samples(attribute).into_iter();
-        let expected: Vec<_> = samples
-            .map(|sample| bosses.id_of(attribute, &sample))
-            .collect();
         assert_eq!(
             before[&*attribute.name],
-            Value::from(expected),
+            typed_samples(attribute, &bosses),
             "{}",
             attribute.name
         );
@@ -456,10 +475,7 @@ async fn an_attribute_of_the_site_is_listed_searched_mapped_and_judged_like_othe
     assert_eq!(plan.status.code(), Some(7), "cleo has no real name");
     assert_eq!(directory.lookup("ben")["attributes"], serde_json::json!({}));
     assert_eq!(directory.run(&maps).status.code(), Some(7));
-    assert_eq!(
-        directory.lookup("ben")["attributes"]["badge_number"][0],
-        "B1"
-    );
+    assert_eq!(directory.lookup("ben")["attributes"]["badge_number"], "B1");
 
     for (words, reason) in [
         (
@@ -609,13 +625,13 @@ async fn accounts_and_groups_are_given_numbers_for_posix_systems() {
     let group = directory.succeed(&["group", "show", "staff", "--output", "json"]);
     let group: Value = serde_json::from_str(&group).expect("JSON");
     let numbers = [directory.lookup("ana"), group, directory.lookup("ben")]
-        .map(|object| object["attributes"]["posix_number"][0].clone());
-    assert_eq!(numbers, ["65536", "65537", "65538"].map(Value::from));
+        .map(|object| object["attributes"]["posix_number"].clone());
+    assert_eq!(numbers, [65536, 65537, 65538].map(Value::from));
 
     directory.succeed(&["delete", "ana"]);
     directory.succeed(&["create", "cleo", "Cleo", "--posix"]);
     let cleo = &directory.lookup("cleo")["attributes"]["posix_number"];
-    assert_eq!(*cleo, serde_json::json!(["65539"]), "none is given twice");
+    assert_eq!(*cleo, 65539, "none is given twice");
     for (words, exit, reason) in [
         (
             &["modify", "ben", "--set", "posix_number=65537"][..],
@@ -643,11 +659,11 @@ async fn an_account_refers_to_another_by_name_or_id_and_is_found_by_that() {
     let by_id = format!("manager={bob}");
     directory.succeed(&["create", "ana", "Ana", "--set", "manager=Bob"]);
     directory.succeed(&["create", "gitea", "--service", "--set", &by_id]);
-    assert_eq!(directory.lookup("ana")["attributes"]["manager"][0], bob);
+    assert_eq!(directory.lookup("ana")["attributes"]["manager"], bob);
     assert!(
         directory
             .succeed(&["lookup", "ana"])
-            .contains("manager     bob\n")
+            .contains("manager    bob\n")
     );
     for (condition, expected) in [
         ("manager=bob", "ana\n"),
@@ -677,11 +693,11 @@ async fn an_account_refers_to_another_by_name_or_id_and_is_found_by_that() {
     assert!(
         directory
             .succeed(&["lookup", "ana"])
-            .contains("manager     robert\n")
+            .contains("manager    robert\n")
     );
     directory.succeed(&["delete", "robert"]);
     let text = directory.succeed(&["lookup", "ana"]);
-    assert!(text.contains(&format!("manager     {bob}\n")), "{text}");
+    assert!(text.contains(&format!("manager    {bob}\n")), "{text}");
     assert_eq!(
         directory.succeed(&["get", "users", "--where", &by_id]),
         "ana\n"
@@ -751,7 +767,7 @@ async fn a_disabled_account_cannot_log_in_until_it_is_enabled_again() {
         directory.succeed(&["modify", "eve", "--set", set]);
         assert_eq!(codes(), [Some(4); 3], "{set}");
         assert_eq!(
-            directory.lookup("eve")["login_name"],
+            directory.lookup("eve")["username"],
             "eve",
             "it stays visible"
         );

@@ -50,7 +50,7 @@ async fn an_account_is_locked_at_all_servers_until_an_admin_lifts_that() {
         |line: &LogEvent| line.is("account_locked") && line.text("login_name") == Some("ana");
     let locked = directory.cluster.wait_event(since, PATIENCE, locked).await;
     locked.expect("the lock is replicated");
-    assert!(directory.lookup("ana")["attributes"]["locked_until"].is_array());
+    assert!(directory.lookup("ana")["attributes"]["locked_until"].is_string());
 
     // The account stays locked after a change of leader: the lock is replicated, although the count
     // of wrong passwords is not.

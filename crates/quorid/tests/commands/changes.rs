@@ -29,14 +29,14 @@ async fn a_history_has_author_and_values_of_each_change_also_after_the_deletion(
     let blocks: Vec<_> = text.trim().split("\n\n").collect();
     assert_eq!(blocks.len(), 4, "{text}");
     assert!(
-        blocks[0].contains("  group staff changed by operator "),
+        blocks[0].contains("  group staff changed by admin "),
         "{text}"
     );
     assert!(blocks[0].ends_with("\n  member + account ana"), "{text}");
     assert!(blocks[1].ends_with("\n  title: Head -> Owner"), "{text}");
     assert!(blocks[2].ends_with("\n  title: Head"), "{text}");
     assert!(
-        blocks[3].contains("  account ana created by operator "),
+        blocks[3].contains("  account ana created by admin "),
         "{text}"
     );
     let newest = json(&directory.succeed(&["history", "ana", "--limit", "1", "--output", "json"]));
@@ -46,10 +46,7 @@ async fn a_history_has_author_and_values_of_each_change_also_after_the_deletion(
     directory.succeed(&["delete", "ana"]);
     let text = directory.succeed(&["history", ana]);
     let (last, before) = text.trim().split_once("\n\n").expect("some changes");
-    assert!(
-        last.contains("  account ana deleted by operator "),
-        "{text}"
-    );
+    assert!(last.contains("  account ana deleted by admin "), "{text}");
     assert!(last.contains("\n  title: Owner -> nothing"), "{text}");
     assert!(before.contains("title: Head -> Owner"), "{text}");
     let staff = directory.succeed(&["history", "group:staff"]);
@@ -69,7 +66,7 @@ async fn changes_are_listed_from_a_revision_on_and_followed() {
     let since = directory.succeed(&["changes", "--since", &first]);
     assert_eq!(since.lines().count(), 1, "{since}");
     assert!(
-        since.contains("  account ben created: login name: ben; "),
+        since.contains("  account ben created: username: ben; "),
         "{since}"
     );
 
@@ -109,12 +106,12 @@ async fn changes_of_the_directory_as_a_whole_are_listed_too() {
         (1, "  attribute badge created: number: 1000"),
         (
             2,
-            "  account ana created: login name: ana; real name: Ana Lima",
+            "  account ana created: username: ana; full name: Ana Lima",
         ),
-        (3, "  account anna changed: login name: ana -> anna"),
+        (3, "  account anna changed: username: ana -> anna"),
     ] {
         assert!(lines[line].ends_with(end), "{text}");
-        assert!(lines[line].contains("  operator "), "{text}");
+        assert!(lines[line].contains("  admin "), "{text}");
     }
     assert!(
         lines[4].contains("  reserved name deleted: owner: accounts/"),
@@ -122,8 +119,9 @@ async fn changes_of_the_directory_as_a_whole_are_listed_too() {
     );
     assert_eq!(lines.len(), 5, "what changed nothing is no change: {text}");
     let all = json(&directory.succeed(&["changes", "--output", "json"]));
-    assert_eq!(all[0]["kind"], "settings");
-    assert_eq!(all[0]["id"], "");
+    assert_eq!(all[0]["kind"], "directory");
+    assert_eq!(all[0]["name"], "settings");
+    assert_eq!(all[0]["id"], Value::Null);
     let revision = all[0]["revision"].to_string();
     let refused = directory.refuse(&["revert", &revision]);
     assert_eq!(refused, (Some(1), "NOT_REVERSIBLE".to_owned()));

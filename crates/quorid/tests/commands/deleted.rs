@@ -60,13 +60,12 @@ async fn a_deleted_account_is_listed_and_comes_back_as_it_was() {
     }
     let text = directory.succeed(&["get", "deleted"]);
     assert!(text.starts_with("account ana  deleted "), "{text}");
-    assert!(text.contains(" by operator "), "{text}");
+    assert!(text.contains(" by admin "), "{text}");
     let listed = json(&directory.succeed(&["get", "deleted", "--output", "json"]));
     assert_eq!(listed.len(), 1);
-    assert_eq!(listed[0]["object_kind"], "account");
-    for field in ["id", "login_name", "attributes"] {
-        assert_eq!(listed[0][field], ana[field], "{field}");
-    }
+    assert_eq!(listed[0]["kind"], "user");
+    assert_eq!(listed[0]["id"], ana["id"]);
+    assert_eq!(listed[0]["name"], "ana");
     let history = directory.succeed(&["history", "ana", "--limit", "1"]);
     assert!(history.contains("  account ana deleted by "), "{history}");
 
@@ -81,7 +80,7 @@ async fn a_deleted_account_is_listed_and_comes_back_as_it_was() {
     directory.succeed(&["check-password", "ana", "--password-file", &password]);
     let newest = directory.succeed(&["history", "ana", "--limit", "1"]);
     assert!(newest.contains("  account ana restored by "), "{newest}");
-    assert!(newest.contains("\n  is in group "), "{newest}");
+    assert!(newest.contains("\n  is in group staff"), "{newest}");
     assert_eq!(directory.succeed(&["get", "deleted"]), "");
     assert_eq!(
         directory.refuse(&["restore", "ana"]),
@@ -132,7 +131,7 @@ async fn a_group_comes_back_with_its_members_by_name_and_by_id() {
             (Some(1), "VALUE_TAKEN".to_owned())
         );
         let listed = json(&directory.succeed(&["get", "deleted", "--output", "json"]));
-        assert_eq!(listed[0]["group_name"], "staff");
+        assert_eq!(listed[0]["name"], "staff");
         let restored = directory.succeed(&["restore", name]);
         assert!(restored.contains("staff"), "{restored}");
         assert_eq!(directory.lookup("ana")["groups"][0], "staff");
@@ -155,8 +154,8 @@ async fn a_former_username_is_reserved_until_it_is_freed_or_its_time_is_over() {
         "{text}"
     );
     let listed = json(&directory.succeed(&["get", "reserved", "--output", "json"]));
-    assert_eq!(listed[0]["login_name"], "ana");
-    assert_eq!(listed[0]["owner_login_name"], "anna");
+    assert_eq!(listed[0]["username"], "ana");
+    assert_eq!(listed[0]["owner_username"], "anna");
     assert_eq!(directory.succeed(&["free-name", "ana"]).trim(), "freed ana");
     directory.succeed(&["create", "ana", "Another"]);
     assert_eq!(

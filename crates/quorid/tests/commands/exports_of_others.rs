@@ -61,7 +61,7 @@ impl CliTestCluster {
     }
 
     fn attribute(&self, username: &str, name: &str) -> Value {
-        self.lookup(username)["attributes"][name][0].clone()
+        self.lookup(username)["attributes"][name].clone()
     }
 }
 
@@ -85,7 +85,7 @@ async fn accounts_that_active_directory_has_disabled_stay_so_and_computers_are_l
         directory.lookup("ana")["groups"],
         json!(["Maths, upper school"])
     );
-    assert_eq!(directory.attribute("ben", "disabled"), "true");
+    assert_eq!(directory.lookup("ben")["disabled"], true);
     assert_eq!(
         directory.attribute("ben", "expires"),
         "2024-12-30T02:40:00Z"
@@ -122,8 +122,8 @@ async fn columns_that_say_who_is_active_are_read_and_never_ignored_unnoticed() {
             (0, [2, 0, 0, 0]),
             "{name}: {stderr}"
         );
-        let disabled = ["a@x.org", "b@x.org"].map(|name| directory.attribute(name, "disabled"));
-        assert_eq!(disabled, ["false", "true"], "{name}");
+        let disabled = ["a@x.org", "b@x.org"].map(|name| directory.lookup(name)["disabled"].take());
+        assert_eq!(disabled, [false, true], "{name}");
         ["a@x.org", "b@x.org"]
             .iter()
             .for_each(|name| directory.erase(name));
@@ -178,7 +178,7 @@ async fn users_and_groups_of_one_name_in_different_units_are_not_merged() {
     }
     let sam = directory.lookup("sam");
     assert_eq!(
-        (&sam["real_name"], &sam["groups"]),
+        (&sam["full_name"], &sam["groups"]),
         (&json!("sam of people"), &json!(["admins"]))
     );
     assert_eq!(directory.lookup("dora")["groups"], json!([]));
@@ -296,7 +296,7 @@ async fn an_update_changes_a_full_name_that_consists_of_the_names() {
         0
     );
     assert_eq!(
-        ["ana", "ben"].map(|name| directory.lookup(name)["real_name"].clone()),
+        ["ana", "ben"].map(|name| directory.lookup(name)["full_name"].clone()),
         ["Ana Ro", "Dr. Okri"]
     );
 }
@@ -346,11 +346,7 @@ async fn no_untidy_file_lets_in_somebody_who_has_left() {
         let (exit, _, stderr) = directory.import_text(name, text, options);
         assert_eq!(exit, expected, "{name}: {stderr}");
         if exit == 0 {
-            assert_eq!(
-                directory.lookup("ana")["attributes"]["disabled"][0],
-                "true",
-                "{name}"
-            );
+            assert_eq!(directory.lookup("ana")["disabled"], true, "{name}");
             directory.erase("ana");
         }
         assert_eq!(directory.succeed(&["get", "users"]), "", "{name}");
@@ -392,7 +388,7 @@ async fn the_last_line_of_an_account_names_its_manager() {
     let (exit, _, stderr) = directory.import_text("a.csv", text, &["--update", "--in-flight", "1"]);
     assert_eq!(exit, 0, "{stderr}");
     assert_eq!(
-        directory.lookup("ana")["attributes"]["manager"][0],
+        directory.lookup("ana")["attributes"]["manager"],
         directory.lookup("zoe")["id"]
     );
 }
@@ -422,7 +418,7 @@ async fn the_advice_for_a_column_about_logins_keeps_out_who_has_left() {
         let advice = stderr.split('\'').nth(1).expect("a mapping");
         let (exit, _, stderr) = directory.import_text(file, text, &["--map", advice]);
         assert_eq!(exit, 0, "{stderr}");
-        assert_eq!(directory.attribute(name, "disabled"), "true", "{name}");
+        assert_eq!(directory.lookup(name)["disabled"], true, "{name}");
     }
     let text = "login_name,real_name,LockedOut\ndan,Dan,true\n";
     let (exit, _, stderr) = directory.import_text("d.csv", text, &["--ignore", "LockedOut"]);

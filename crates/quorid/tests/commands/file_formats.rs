@@ -44,7 +44,7 @@ async fn files_of_spreadsheets_and_programs_are_imported_as_they_are() {
         );
         for (username, full_name) in accounts {
             assert_eq!(
-                directory.lookup(username)["real_name"],
+                directory.lookup(username)["full_name"],
                 *full_name,
                 "{name}"
             );

@@ -26,7 +26,7 @@ async fn an_htpasswd_file_keeps_its_hashes_and_no_message_prints_one() {
     let (exit, summary, errors) = directory.import_text(".htpasswd", &text, &[]);
     assert_eq!((exit, counts(&summary)), (7, [3, 0, 0, 2]), "{errors}");
     assert!(errors.contains("invite this user"), "{errors}");
-    assert_eq!(directory.lookup("ana")["real_name"], "ana");
+    assert_eq!(directory.lookup("ana")["full_name"], "ana");
     assert_eq!(
         ["ana", "ben", "cleo", "dora"].map(|name| directory.accepts_password(name)),
         [true, true, false, false]
@@ -56,7 +56,7 @@ async fn authelias_users_keep_their_passwords_and_groups_and_stay_disabled() {
     assert!(exit == 2 && errors.contains("line 6"), "{errors}");
     let (exit, summary, errors) = directory.import_text("users.yml", &text, &[]);
     assert_eq!((exit, counts(&summary)), (0, [2, 0, 0, 0]), "{errors}");
-    assert_eq!(directory.lookup("ana")["real_name"], "Ana Lima");
+    assert_eq!(directory.lookup("ana")["full_name"], "Ana Lima");
     assert_eq!(directory.groups_of("ana"), ["admins", "no"]);
     assert_eq!(
         ["ana", "007"].map(|name| directory.accepts_password(name)),
@@ -100,9 +100,9 @@ async fn users_of_auth0_and_okta_keep_their_subjects_and_stay_blocked() {
         ("00u1", "00u1", false),
         ("00u2", "00u2", true),
     ] {
-        let attributes = &directory.lookup(&format!("{name}@example.org"))["attributes"];
-        assert_eq!(attributes["former_subject"][0], subject);
-        assert_eq!(attributes["disabled"][0] == "true", is_disabled, "{name}");
+        let user = directory.lookup(&format!("{name}@example.org"));
+        assert_eq!(user["attributes"]["former_subject"], subject);
+        assert_eq!(user["disabled"], is_disabled, "{name}");
     }
 }
 
@@ -141,7 +141,7 @@ async fn a_hash_of_auth0_goes_only_to_the_user_with_its_id_and_needs_the_lost_fa
         );
     }
     assert_eq!(
-        directory.lookup("ana@example.org")["attributes"]["former_subject"][0],
+        directory.lookup("ana@example.org")["attributes"]["former_subject"],
         "google-oauth2|1"
     );
 }

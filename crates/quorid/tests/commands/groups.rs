@@ -32,8 +32,8 @@ async fn members_are_shown_from_both_sides() {
     let staff = directory.group("staff");
     let (ana, dev) = (directory.lookup("ana"), directory.group("dev"));
     let expected = json!([
-        {"login_name": "ana", "id": ana["id"]},
-        {"group_name": "dev", "id": dev["id"]},
+        {"kind": "user", "name": "ana", "id": ana["id"], "expire_time": null, "origins": ["manual"]},
+        {"kind": "group", "name": "dev", "id": dev["id"], "expire_time": null, "origins": ["manual"]},
     ]);
     assert_eq!(staff["members"], expected);
     assert_eq!(dev["groups"], json!(["staff"]));
@@ -72,12 +72,7 @@ async fn a_group_is_created_and_changed_together_with_its_members_or_not_at_all(
     directory.succeed(&[&["group", "create", "staff"][..], &members].concat());
     let names = |group: &Value| {
         let members = group["members"].as_array().expect("members").iter();
-        let name = |member: &Value| {
-            member["login_name"]
-                .as_str()
-                .or(member["group_name"].as_str())
-                .map(str::to_owned)
-        };
+        let name = |member: &Value| member["name"].as_str().map(str::to_owned);
         members.filter_map(name).collect::<Vec<_>>()
     };
     assert_eq!(names(&directory.group("staff")), ["ana", "dev"]);
@@ -90,7 +85,7 @@ async fn a_group_is_created_and_changed_together_with_its_members_or_not_at_all(
     directory.succeed(&[&described[..], &members].concat());
     let staff = directory.group("staff");
     assert_eq!(names(&staff), ["ana", "ben"]);
-    assert_eq!(staff["attributes"], json!({"description": ["All"]}));
+    assert_eq!(staff["attributes"], json!({"description": "All"}));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -103,7 +98,7 @@ async fn a_group_keeps_id_and_members_under_another_name_and_is_deleted_without_
     let after = directory.group("head office");
     assert_eq!(after["id"], before["id"]);
     assert_eq!(after["members"], before["members"]);
-    assert_eq!(after["attributes"], json!({"description": ["All"]}));
+    assert_eq!(after["attributes"], json!({"description": "All"}));
     assert_ne!(after["etag"], before["etag"]);
 
     let old = before["etag"].as_str().expect("an etag");
@@ -137,7 +132,7 @@ async fn more_members_than_a_page_holds_are_all_listed() {
     let members = shown["members"].as_array().expect("members");
     let mut listed: Vec<_> = members
         .iter()
-        .map(|member| member["login_name"].as_str().expect("a name"))
+        .map(|member| member["name"].as_str().expect("a name"))
         .collect();
     listed.sort_unstable();
     assert_eq!(listed, names);
@@ -170,11 +165,11 @@ async fn groups_come_back_from_a_file_with_all_of_their_members() {
         let names = |group: &Value| {
             let members = group["members"].as_array().expect("members").iter();
             members
-                .map(|member| [member["login_name"].clone(), member["group_name"].clone()])
+                .map(|member| [member["kind"].clone(), member["name"].clone()])
                 .collect::<Vec<_>>()
         };
         for before in before {
-            let name = before["group_name"].as_str().expect("a name");
+            let name = before["name"].as_str().expect("a name");
             let after = directory.group(name);
             assert_eq!(names(&after), names(&before), "{format}");
             assert_eq!(after["attributes"], before["attributes"], "{format}");

@@ -35,8 +35,8 @@ async fn preset_imports_usernames_dates_and_managers() {
     assert!(exit == 7 && stderr.contains("--date-format"), "{stderr}");
 
     let ben = &directory.lookup("ben")["attributes"];
-    assert_eq!(ben["expires"], json!(["2036-12-19T07:00:00Z"]));
-    assert_eq!(ben["manager"], json!([directory.lookup("zoe")["id"]]));
+    assert_eq!(ben["expires"], "2036-12-19T07:00:00Z");
+    assert_eq!(ben["manager"], directory.lookup("zoe")["id"]);
 
     let text = "First Name,Work Email,supervisorEmail,supervisorId\n\
                 Di,di@example.org,zoe.lima@example.org,\nEd,ed@example.org,,999\n";
@@ -50,7 +50,7 @@ async fn preset_imports_usernames_dates_and_managers() {
     let text = "Employee #,First Name,Work Email\n102,Benjamin,\n104,Zoe,other@example.org\n";
     let (exit, summary, stderr) = import(text, &["--update"]);
     assert_eq!((exit, counts(&summary)), (7, [0, 1, 0, 1]), "{stderr}");
-    assert_eq!(directory.lookup("ben")["real_name"], "Benjamin Okri");
+    assert_eq!(directory.lookup("ben")["full_name"], "Benjamin Okri");
     let zoe = &directory.lookup("zoe")["attributes"];
     assert_eq!(zoe["mail"], json!(["zoe.lima@example.org"]));
 

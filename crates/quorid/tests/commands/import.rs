@@ -42,10 +42,10 @@ async fn files_of_other_programs_are_imported_by_mapping_their_columns() {
         assert_eq!(summary["created"], created);
     }
     let ada = directory.lookup("ada.l");
-    assert_eq!(ada["real_name"], "Ada L");
+    assert_eq!(ada["full_name"], "Ada L");
     assert_eq!(
         ada["attributes"],
-        json!({"given_name": ["Ada"], "family_name": ["L"], "mail": ["ada@example.org"]})
+        json!({"given_name": "Ada", "family_name": "L", "mail": ["ada@example.org"]})
     );
 
     let cloud = directory.write_file("cloud.csv", CLOUD);
@@ -64,7 +64,7 @@ async fn files_of_other_programs_are_imported_by_mapping_their_columns() {
         "Family [family]",
     ]);
     let ada = directory.lookup("ada@example.org");
-    assert_eq!(ada["attributes"], json!({"given_name": ["Ada"]}));
+    assert_eq!(ada["attributes"], json!({"given_name": "Ada"}));
     let password = directory.write_file("password", "Initial-pw-1");
     directory.succeed(&[
         "check-password",
@@ -169,22 +169,22 @@ async fn an_update_changes_what_the_file_says_and_nothing_else() {
     let (exit, summary) = directory.import(&update);
     assert_eq!((exit, counts(&summary)), (Some(7), [1, 4, 0, 2]));
     let ana = directory.lookup("ana");
-    assert_eq!(ana["real_name"], "Some One");
+    assert_eq!(ana["full_name"], "Some One");
     assert_eq!(
         ana["attributes"],
-        json!({"mail": ["a@example.org", "ana@example.org"], "title": ["Head"], "department": ["Sales"]})
+        json!({"mail": ["a@example.org", "ana@example.org"], "title": "Head", "department": "Sales"})
     );
     let ben = directory.lookup("ben");
-    assert_eq!(ben["real_name"], "Ben Okri");
+    assert_eq!(ben["full_name"], "Ben Okri");
     assert_eq!(
         ben["attributes"],
-        json!({"mail": ["ben@example.org"], "title": ["Head"]})
+        json!({"mail": ["ben@example.org"], "title": "Head"})
     );
     let cleo = directory.lookup("cleo.m");
     assert_eq!(cleo["id"], id);
-    assert_eq!(cleo["attributes"]["title"], json!(["Boss"]));
+    assert_eq!(cleo["attributes"]["title"], "Boss");
     let dora = directory.lookup("dora");
-    assert_eq!(dora["attributes"]["title"], json!(["Last"]));
+    assert_eq!(dora["attributes"]["title"], "Last");
 
     // The same file is imported again, which changes nothing.
     let (exit, summary) = directory.import(&update);
@@ -260,12 +260,12 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
     }
     let errors = String::from_utf8_lossy(&dry.stderr).into_owned();
     let taken = format!(
-        "line 5 (dora): VALUE_TAKEN: mail `ANA@example.org` already belongs to account {}",
+        "line 5 (dora): VALUE_TAKEN: email `ANA@example.org` already belongs to account {}",
         ana.as_str().expect("an id")
     );
     for line in [
         taken.as_str(),
-        "line 6 (eve): VALUE_TAKEN: mail `Cleo@example.org` would belong to the account on line 4",
+        "line 6 (eve): VALUE_TAKEN: email `Cleo@example.org` would belong to the account on line 4",
         "line 7 (f y): INVALID_LOGIN_NAME",
         "line 8 (gil): VALUE_LEFT_OUT: mail",
         "line 9 (hal): VALUE_TAKEN: posix number `65537` already belongs to group",
@@ -375,7 +375,7 @@ async fn lines_refer_to_accounts_of_other_lines_in_any_order() {
         assert!(text.contains(&counted), "{options:?}: {text}");
     }
     let id = |name: &str| directory.lookup(name)["id"].clone();
-    let manager = |name: &str| directory.lookup(name)["attributes"]["manager"][0].clone();
+    let manager = |name: &str| directory.lookup(name)["attributes"]["manager"].clone();
     for (name, by) in [
         ("ana", "ben"),
         ("ben", "cleo"),
@@ -393,7 +393,7 @@ async fn numbers_for_posix_systems_come_from_the_file_or_from_the_directory() {
     let csv = "login_name,real_name,posix_number\nana,Ana,70001\nben,Ben,auto\ncleo,Cleo,AUTO\ndora,Dora,\n";
     let file = directory.write_file("people.csv", csv);
     let number = |directory: &CliTestCluster, name: &str| {
-        directory.lookup(name)["attributes"]["posix_number"][0].clone()
+        directory.lookup(name)["attributes"]["posix_number"].clone()
     };
     let import = ["--update", "--in-flight", "1", &file];
     let (exit, dry) = directory.import(&[&import[..], &["--dry-run"]].concat());
@@ -404,10 +404,10 @@ async fn numbers_for_posix_systems_come_from_the_file_or_from_the_directory() {
     }
     let names = ["ana", "ben", "cleo", "dora"];
     let given = names.map(|name| number(&directory, name));
-    assert_eq!(given[0], "70001");
+    assert_eq!(given[0], 70001);
     assert_eq!(given[3], Value::Null);
-    let first: u64 = given[1].as_str().expect("text").parse().expect("a number");
-    assert_eq!(given[2], (first + 1).to_string());
+    let first = given[1].as_u64().expect("a number");
+    assert_eq!(given[2], first + 1);
 
     let export = directory.file("export.csv").to_string_lossy().into_owned();
     directory.succeed(&["export", "--out", &export]);

@@ -426,7 +426,7 @@ async fn the_command_and_the_console_import_a_file_alike() {
         for message in [
             "separate multiple groups with semicolons, or create it first",
             "mail no address was left out",
-            "mail olga@example.org already belongs to account",
+            "email olga@example.org already belongs to account",
             "username olga already belongs to account",
         ] {
             assert!(answer.text.contains(message), "{message}: {answer:?}");
@@ -439,10 +439,10 @@ async fn the_command_and_the_console_import_a_file_alike() {
             .map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
         let mut users: Vec<_> = users
             .map(|user| {
-                let name = user["login_name"].as_str().expect("a name");
+                let name = user["username"].as_str().expect("a name");
                 format!(
                     "{name} {} {:?}",
-                    site.lookup(name)["real_name"],
+                    site.lookup(name)["full_name"],
                     site.groups_of(name)
                 )
             })

@@ -177,14 +177,14 @@ async fn a_second_run_takes_what_has_changed_there_and_keeps_what_has_changed_he
     assert!(!directory.password_suffices("cleo").await);
     let [ana, ben] = ["ana.lima", "ben"].map(|name| directory.lookup(name));
     assert_eq!((&ana["id"], &ana["groups"]), (&id, &json!([])));
-    assert_eq!(ben["attributes"]["family_name"], json!(["Okri"]));
-    assert_eq!(ben["attributes"]["disabled"], json!(["true"]));
+    assert_eq!(ben["attributes"]["family_name"], "Okri");
+    assert_eq!(ben["disabled"], true);
 
     directory.succeed(&["create", "local", "Local Person"]);
     let last = directory.migrate_realm(&realm, &users, &["--delete"]);
     assert_eq!(last.exit, 0, "{}", last.text);
     assert_eq!(directory.refuse(&["lookup", "cleo"]).1, "ACCOUNT_NOT_FOUND");
-    assert_eq!(directory.lookup("local")["login_name"], "local");
+    assert_eq!(directory.lookup("local")["username"], "local");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -226,5 +226,5 @@ async fn a_bad_export_is_refused_before_the_first_change() {
         "{}",
         ended.text
     );
-    assert_eq!(directory.lookup("ana")["real_name"], "Ana Gonçalves");
+    assert_eq!(directory.lookup("ana")["full_name"], "Ana Gonçalves");
 }

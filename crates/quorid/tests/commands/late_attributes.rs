@@ -170,6 +170,6 @@ async fn a_custom_attribute_of_a_similar_name_keeps_its_column() {
     directory.succeed(&["import", &accounts]);
     directory.succeed(&["group", "import", &groups]);
     for object in [directory.lookup("ana"), directory.group("sales")] {
-        assert_eq!(object["attributes"], json!({"managedby": ["Ben"]}));
+        assert_eq!(object["attributes"], json!({"managedby": "Ben"}));
     }
 }

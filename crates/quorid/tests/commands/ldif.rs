@@ -110,11 +110,8 @@ async fn users_and_groups_of_another_server_come_with_their_passwords() {
         groups.len() == 2 && groups.contains(&json!("staff")),
         "{ana}"
     );
-    assert_eq!(ana["attributes"]["posix_number"], json!(["1001"]));
-    assert_eq!(
-        directory.lookup("ben")["attributes"]["disabled"],
-        json!(["true"])
-    );
+    assert_eq!(ana["attributes"]["posix_number"], 1001);
+    assert_eq!(directory.lookup("ben")["disabled"], true);
     let password = directory.write_file("password", "Initial pw ü1");
     directory.succeed(&["check-password", "ana", "--password-file", &password]);
 }
@@ -138,5 +135,5 @@ async fn entries_refer_to_each_other_across_the_blocks_of_the_temporary_file() {
     let first = directory.lookup("p0");
     assert_eq!(first["groups"], json!(["first"]));
     let manager = &directory.lookup("p259")["id"];
-    assert_eq!(first["attributes"]["manager"], json!([manager]), "{first}");
+    assert_eq!(first["attributes"]["manager"], *manager, "{first}");
 }

@@ -95,7 +95,11 @@ async fn a_rule_has_a_dry_run_and_a_threshold_and_its_members_reach_an_app() {
     wait_for_wiki(&directory, "accounts", 13).await;
     run("modify p0 --set department=Support");
     wait_for_wiki(&directory, "accounts", 12).await;
-    assert!(directory.succeed(&["history", "p0"]).contains("left group"));
+    assert!(
+        directory
+            .succeed(&["history", "p0"])
+            .contains("left group sales")
+    );
 
     run("group modify sales --set member_rule=floor=3");
     wait_for_wiki(&directory, "held_deactivations", 12).await;
@@ -116,7 +120,7 @@ fn sync_command(directory: &CliTestCluster, content: &str) -> String {
 async fn a_synchronised_file_moves_and_disables_only_its_own_users() {
     let directory = CliTestCluster::start().await;
     let run = |command: &str| run(&directory, command);
-    let is_disabled = |name| directory.lookup(name)["attributes"]["disabled"] == json!(["true"]);
+    let is_disabled = |name| directory.lookup(name)["disabled"] == true;
     run("group create sales --set member_rule=department=Sales");
     run(&sync_command(&directory, &staff(4)));
     run("create guest Guest");
@@ -375,7 +379,7 @@ async fn a_leaver_whose_end_alone_would_give_a_role_is_disabled_until_her_line_i
 async fn no_file_enables_a_user_unasked() {
     let directory = CliTestCluster::start().await;
     let run = |command: &str| run(&directory, command);
-    let is_disabled = |name| directory.lookup(name)["attributes"]["disabled"] == json!(["true"]);
+    let is_disabled = |name| directory.lookup(name)["disabled"] == true;
     let sync = |rows| sync_command(&directory, &format!("login_name,real_name,active\n{rows}"));
     run(&sync("ana,A,true\nben,B,true\nboss,C,true\n"));
     run("group create admins --set role=operator --member boss");
@@ -406,7 +410,7 @@ async fn no_file_enables_a_user_unasked() {
             directory.write_file("old.csv", &old)
         ));
         let [ana, ben] = ["ana", "ben"].map(|name| directory.lookup(name)["attributes"].clone());
-        assert_eq!(ana["title"], json!([column]));
+        assert_eq!(ana["title"], column);
         assert_eq!(["ana", "ben"].map(is_disabled), [true, true], "{column}");
         assert!(ben["holds"].to_string().contains("import:hr"), "{ben}");
     }
@@ -421,7 +425,7 @@ async fn no_file_enables_a_user_unasked() {
 async fn terminations_apply_despite_bad_rows_and_rehires_are_listed() {
     let directory = CliTestCluster::start().await;
     let run = |command: &str| run(&directory, command);
-    let is_disabled = |name| directory.lookup(name)["attributes"]["disabled"] == json!(["true"]);
+    let is_disabled = |name| directory.lookup(name)["disabled"] == true;
     let sync = |content: &str| {
         let output = directory.run(
             &sync_command(&directory, content)
@@ -493,6 +497,6 @@ async fn terminations_apply_despite_bad_rows_and_rehires_are_listed() {
     };
     assert_eq!(
         [json(r#""Boss""#), json("null")],
-        [json!(["Boss"]), Value::Null]
+        [json!("Boss"), Value::Null]
     );
 }

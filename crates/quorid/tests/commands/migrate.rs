@@ -90,9 +90,9 @@ async fn a_repeated_migration_copies_later_changes() {
     assert_eq!(migration.counts(&[]), ([3, 0, 0, 0], [2, 0, 0]));
     assert_eq!(migration.counts(&[]), ([0, 0, 3, 0], [0, 0, 2]));
     let (ana, ben) = (to.lookup("ana"), to.lookup("ben"));
-    assert_eq!(ana["attributes"]["manager"], json!([ben["id"]]));
+    assert_eq!(ana["attributes"]["manager"], ben["id"]);
     assert_eq!(ana["groups"], json!(["staff"]));
-    assert_eq!(ben["attributes"]["disabled"], json!(["true"]));
+    assert_eq!(ben["disabled"], true);
     assert_eq!(ben["groups"], json!(["dev", "staff"]));
 
     to.succeed(&["create", "zoe", "Zoe"]);
@@ -102,7 +102,7 @@ async fn a_repeated_migration_copies_later_changes() {
     from.succeed(&["delete", "ben"]);
     to.succeed(&["group", "add", "dev", "ana"]);
     assert_eq!(migration.counts(&[]), ([0, 1, 1, 0], [0, 2, 0]));
-    assert_eq!(to.lookup("ana")["real_name"], "Ana Okri");
+    assert_eq!(to.lookup("ana")["full_name"], "Ana Okri");
     assert_eq!(to.groups_of("ben"), [""; 0]);
     let members = to.succeed(&["group", "show", "staff"]);
     assert!(!members.contains("ana"), "{members}");
@@ -148,7 +148,7 @@ async fn missing_users_are_disabled_within_the_deletion_threshold() {
 
     from.succeed(&["restore", "cy"]);
     migration.counts(&[]);
-    assert_eq!(to.lookup("cy")["attributes"]["disabled"], Value::Null);
+    assert_eq!(to.lookup("cy")["disabled"], false);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -169,12 +169,9 @@ async fn an_account_follows_its_entry_and_not_its_name() {
     from.succeed(&["group", "create", "payroll", "--member", "cy"]);
     assert_eq!(migration.run(&[]).0, Some(7));
 
-    assert_eq!(
-        to.lookup("alima")["attributes"]["manager"],
-        json!([ben["id"]])
-    );
-    assert_eq!(to.lookup("ben")["attributes"]["disabled"], Value::Null);
-    assert_eq!(to.lookup("cy")["real_name"], "Cy Leaver");
+    assert_eq!(to.lookup("alima")["attributes"]["manager"], ben["id"]);
+    assert_eq!(to.lookup("ben")["disabled"], false);
+    assert_eq!(to.lookup("cy")["full_name"], "Cy Leaver");
     assert_eq!(to.lookup("cy")["groups"], json!([]));
 
     assert_eq!(migration.run(&["--delete"]).1["deleted"], 1);

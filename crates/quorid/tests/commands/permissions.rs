@@ -37,14 +37,17 @@ async fn a_user_manager_makes_and_changes_accounts_and_groups() {
         let output = directory.run_as("mona", "open millet", words);
         assert!(output.status.success(), "{words:?}: {output:?}");
     }
-    let ben = directory.lookup("ben");
-    let mona = directory.lookup("mona");
-    let by_mona = format!("account {}", mona["id"].as_str().expect("an id"));
-    assert_eq!(ben["update_actor"], Value::from(by_mona));
-    let created_by = ben["create_actor"].as_str().expect("an actor");
-    assert!(created_by.starts_with("operator "), "{created_by}");
     let text = directory.succeed(&["lookup", "ben"]);
-    assert!(text.contains(" by mona from "), "{text}");
+    for (row, author) in [
+        ("created", " by admin certificate "),
+        ("changed", " by mona from "),
+    ] {
+        let mut lines = text.lines();
+        assert!(
+            lines.any(|line| line.starts_with(row) && line.contains(author)),
+            "{text}"
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -150,7 +153,7 @@ async fn settings_of_the_directory_are_shown_changed_by_admins_and_put_back() {
 async fn an_account_that_an_admin_creates_does_not_get_the_full_name_of_the_admin() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["create", "bob"]);
-    assert_eq!(directory.lookup("bob")["real_name"], "bob");
+    assert_eq!(directory.lookup("bob")["full_name"], "bob");
 }
 
 #[tokio::test(flavor = "multi_thread")]

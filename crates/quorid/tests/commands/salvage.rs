@@ -160,7 +160,7 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
             assert!(logged_in.status.success(), "{username}");
         }
         assert!(directory.succeed(&["lookup", "dan"]).contains("cleo"));
-        assert_eq!(directory.lookup("twin")["real_name"], "Other");
+        assert_eq!(directory.lookup("twin")["full_name"], "Other");
         assert_eq!(directory.refuse(&["lookup", "gone"]).0, Some(3));
         let team = directory.succeed(&["group", "show", "team"]);
         assert!(team.contains("cleo") && team.contains("ana"), "{team}");
@@ -170,7 +170,7 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
                 .contains("bob")
         );
     }
-    assert_eq!(directory.lookup("edited")["real_name"], "Edited");
+    assert_eq!(directory.lookup("edited")["full_name"], "Edited");
     assert!(!directory.succeed(&["group", "show", "ops"]).contains("ana"));
 
     // Another run does not undo what was changed after the first one.
@@ -214,7 +214,7 @@ async fn a_snapshot_does_not_replace_the_only_copy() {
             .contains("cleo created")
     );
     directory.succeed(&["salvage", &data, "--apply"]);
-    assert_eq!(directory.lookup("cleo")["real_name"], "Cleo");
+    assert_eq!(directory.lookup("cleo")["full_name"], "Cleo");
 
     let other = CliTestCluster::start().await;
     assert_eq!(other.refuse(&["salvage", &data, "--apply"]).0, Some(2));

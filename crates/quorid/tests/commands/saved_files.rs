@@ -42,7 +42,7 @@ async fn spaces_titles_and_empty_fields_make_no_difference() {
         );
         let ana = directory.lookup("ana");
         assert_eq!(
-            (&ana["real_name"], &ana["attributes"]),
+            (&ana["full_name"], &ana["attributes"]),
             (&json!("Lima, Ana"), &json!({})),
             "{name}"
         );
@@ -167,7 +167,7 @@ async fn a_file_in_a_legacy_code_page_needs_its_encoding() {
     assert!(code == Some(7) && notes.contains("--encoding"), "{notes}");
     let (code, notes) = import(&["import", "--encoding", "windows-1250"], czech);
     assert_eq!(code, Some(0), "{notes}");
-    assert_eq!(directory.lookup("jiri")["real_name"], "Jiří Černý");
+    assert_eq!(directory.lookup("jiri")["full_name"], "Jiří Černý");
 
     let groups = b"group_name;description\r\nsales;B\xfcro\r\n";
     let (code, notes) = import(&["group", "import", "--encoding", "windows-1252"], groups);
@@ -188,11 +188,7 @@ async fn skipped_rows_do_not_keep_a_sync_from_disabling_missing_users() {
         let (exit, _, stderr) = directory.import_text("hr.csv", &text, &options);
         (exit, stderr)
     };
-    let is_disabled = || {
-        directory.lookup("ben@example.org")["attributes"]
-            .get("disabled")
-            .is_some()
-    };
+    let is_disabled = || directory.lookup("ben@example.org")["disabled"] == true;
     let (exit, stderr) = sync("2,Ben,ben@example.org", &[]);
     assert!(exit == 0 && !is_disabled(), "{stderr}");
 

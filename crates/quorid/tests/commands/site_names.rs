@@ -96,7 +96,7 @@ async fn commands_for_apps_and_factors_use_the_built_in_attributes() {
         json!([{"username": "ana", "has_mfa": false}])
     );
     let stored = &directory.lookup("git")["attributes"];
-    assert_eq!(stored["quorid_needs_second_factor"], json!(["true"]));
+    assert_eq!(stored["quorid_needs_second_factor"], true);
     assert!(names.iter().all(|name| stored[name].is_null()), "{stored}");
 
     run(&directory, &format!("modify git{values}"));

@@ -43,7 +43,19 @@ async fn commands_take_an_email_address_for_a_user() {
     ] {
         run(line);
     }
-    assert_eq!(run("user list --where disabled=true"), "ana\n");
+    assert_eq!(
+        run("user list --where disabled=true"),
+        "USERNAME  FULL NAME  EMAIL            STATUS\nana       Ana        ana@example.org  disabled\n"
+    );
+
+    run("group modify staff --set role=admin");
+    let staff = run("group show staff");
+    let mut rows = staff.lines();
+    assert!(
+        rows.any(|row| row.split_whitespace().eq(["role", "admin"])),
+        "{staff}"
+    );
+    assert!(run("history group:staff").contains("\n  role: admin\n"));
     run("user delete ana@example.org");
     let (code, _) = directory.refuse(&words("user disable ana@example.org"));
     assert_eq!(code, Some(3));
@@ -56,7 +68,7 @@ async fn a_username_wins_over_another_users_email_address() {
 
     directory.succeed(&words("user disable ana@example.org"));
 
-    let disabled = directory.succeed(&words("user list --where disabled=true"));
+    let disabled = directory.succeed(&words("get users --where disabled=true"));
     assert_eq!(disabled, "ana@example.org\n");
 }
 
@@ -77,7 +89,7 @@ async fn a_custom_attribute_keeps_a_name_that_is_also_a_spelling() {
     let directory = with_ana().await;
     let run = |line: &str| directory.succeed(&words(line));
     for condition in ["email=ana@example.org", "username=ana", "full_name=Ana"] {
-        assert_eq!(run(&format!("user list --where {condition}")), "ana\n");
+        assert_eq!(run(&format!("get users --where {condition}")), "ana\n");
     }
     // A stored rule would change its meaning with the custom attribute.
     directory.refuse(&words("group create all --set member_rule=email=*"));
@@ -87,6 +99,6 @@ async fn a_custom_attribute_keeps_a_name_that_is_also_a_spelling() {
 
     let attributes = &directory.lookup("ana")["attributes"];
     assert_eq!(attributes["mail"], json!(["ana@example.org"]));
-    assert_eq!(attributes["email"], json!(["private"]));
-    assert_eq!(run("user list --where email=ana@example.org"), "");
+    assert_eq!(attributes["email"], "private");
+    assert_eq!(run("get users --where email=ana@example.org"), "");
 }

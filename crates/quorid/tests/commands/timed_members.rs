@@ -107,7 +107,7 @@ async fn an_export_makes_no_membership_permanent() {
     ] {
         run(&directory, command);
     }
-    assert!(run(&directory, "group show admins --output json").contains("end_time"));
+    assert!(run(&directory, "group show admins --output json").contains(r#""expire_time":"2"#));
     let exported = run(&directory, "group export");
     assert!(
         exported.contains("ben") && !exported.contains("ana"),

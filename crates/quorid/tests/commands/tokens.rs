@@ -27,7 +27,10 @@ async fn a_program_logs_in_by_its_token_until_that_is_revoked() {
     let directory = CliTestCluster::start().await;
     let id = directory.succeed(&["service", "create", "gitea"]);
     assert_eq!(directory.lookup("gitea")["id"], id.trim_end());
-    assert_eq!(directory.succeed(&["service", "list"]), "gitea\n");
+    assert_eq!(
+        directory.succeed(&["service", "list"]),
+        "USERNAME  EMAIL  STATUS\ngitea            active\n"
+    );
     let (reading, first) = created(&directory, &["--label", "web1"]);
     let (writing, second) = created(&directory, &["--scope", "write", "--expires", "90d"]);
     assert!(reading.starts_with("quorid_") && reading.len() == 72);
@@ -110,7 +113,7 @@ async fn invalid_requests_for_services_and_tokens_are_refused() {
         let refused = directory.refuse(arguments);
         assert_eq!(refused, (Some(exit), reason.to_owned()), "{arguments:?}");
     }
-    assert_eq!(directory.lookup("ana")["login_name"], "ana");
+    assert_eq!(directory.lookup("ana")["username"], "ana");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -66,9 +66,9 @@ async fn an_email_address_finds_its_account_unless_it_is_a_username() {
     ));
     directory.succeed(&words("user create lima@example.org Other"));
     for address in ["Ana@example.org", "a*b@example.org"] {
-        assert_eq!(directory.lookup(address)["login_name"], "ana");
+        assert_eq!(directory.lookup(address)["username"], "ana");
     }
-    assert_eq!(directory.lookup("lima@example.org")["real_name"], "Other");
+    assert_eq!(directory.lookup("lima@example.org")["full_name"], "Other");
     for unknown in ["ben@example.org", "ana@*", "x@y\"or(mail=*)"] {
         assert!(
             !directory.run(&["user", "show", unknown]).status.success(),
@@ -102,7 +102,7 @@ async fn changes_begin_at_a_date_or_a_time() {
     };
     let all = changes("2000-01-01");
     assert_eq!(all, changes("0"));
-    assert_eq!(all.last().expect("a change")["display_name"], "eve");
+    assert_eq!(all.last().expect("a change")["name"], "eve");
     for change in &all {
         let first = all.iter().position(|other| other["time"] == change["time"]);
         assert_eq!(

@@ -211,7 +211,10 @@ async fn work(
 
 /// Looks an account up, compares it with the content that was acknowledged, and deletes it.
 async fn delete(commands: &AdminCliTestRunner, account: &Value) -> Result<(), String> {
-    let name = text(account, "login_name");
+    // The released program has the key `login_name`.
+    let name = account["username"]
+        .as_str()
+        .unwrap_or_else(|| text(account, "login_name"));
     expect_same(account, &commands.run(&["lookup", name]).await?)?;
     let etag = text(account, "etag");
     commands.run(&["delete", name, "--etag", etag]).await?;
@@ -224,6 +227,8 @@ fn expect_same(acknowledged: &Value, found: &Value) -> Result<(), String> {
         "id",
         "login_name",
         "real_name",
+        "username",
+        "full_name",
         "attributes",
         "etag",
         "create_time",

@@ -349,8 +349,7 @@ impl ClusterUpgradeTest {
     async fn create_group_with_member(&self, name: &str) {
         let commands = AdminCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
         let account = format!("{name}-member");
-        let created = commands.output(&["create", &account, "Member"]).await;
-        assert!(created.status.success(), "{created:?}");
+        let member = commands.succeed(&["create", &account, "Member"]).await;
         let with_nobody = ["group", "create", name, "--member", "nobody"];
         let refused = commands.output(&with_nobody).await;
         assert_eq!(refused.status.code(), Some(3), "{refused:?}");
@@ -359,7 +358,7 @@ impl ClusterUpgradeTest {
         assert!(created.status.success(), "{created:?}");
         let shown = commands.output(&["group", "show", name]).await;
         let shown: Value = serde_json::from_slice(&shown.stdout).expect("JSON");
-        assert_eq!(shown["members"][0]["login_name"], *account, "{shown}");
+        assert_eq!(shown["members"][0]["id"], member["id"], "{shown}");
         // Delete the group and its member, because the final check expects only the accounts of the
         // test clients.
         for arguments in [&["group", "delete", name][..], &["delete", &account]] {

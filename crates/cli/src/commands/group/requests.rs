@@ -1,9 +1,9 @@
 //! `quorid group request`, `withdraw`, `requests`, `approve` and `deny`.
 
 use clap::Args;
+use quorid_admin::json::Json;
 use quorid_api::GroupName;
 use quorid_lab::table::TextTable;
-use serde_json::json;
 
 use crate::shared::{
     consistency::ConsistencyOptions, context::Context, errors::CommandResult, record::time,
@@ -83,7 +83,6 @@ pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> Command
         context.out.warn(warning);
     }
     let mut table = TextTable::new(&["group", "user", "state", "since", "reason"]);
-    let mut requests = Vec::new();
     for request in &listed.requests {
         let since = time(request.update_time);
         table.row([
@@ -93,22 +92,11 @@ pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> Command
             &since,
             &request.reason,
         ]);
-        requests.push(json!({
-            "group_id": request.group_id,
-            "group_name": request.group_name,
-            "account_id": request.account_id,
-            "login_name": request.login_name,
-            "reason": request.reason,
-            "state": request.state,
-            "update_time": since,
-            "expire_time": time(request.expire_time),
-        }));
     }
-    let text = if requests.is_empty() {
+    let text = if listed.requests.is_empty() {
         "no requests".to_owned()
     } else {
         table.to_string()
     };
-    let json = json!({ "requests": requests, "has_more": listed.has_more });
-    context.show(&json, text)
+    context.show(&Json(&listed), text)
 }

@@ -9,8 +9,8 @@ use crate::{
         consistency::ConsistencyOptions,
         context::Context,
         errors::CommandResult,
+        objects::Printer,
         password::{PasswordOptions, PasswordSource},
-        record::AccountRecord,
         terminal::escape,
     },
 };
@@ -36,11 +36,12 @@ pub(crate) async fn run(args: CheckPasswordArgs, context: &Context) -> CommandRe
     let password = read_current_password(source, &args.login_name, context)?;
     let name = AccountName::meant_by(&args.login_name);
     let read = args.read.read(context)?;
+    let printer = Printer::new(read, context).await?;
     let client = &context.client;
     let account = client.check_password(&name, &password, read).await?;
     let text = format!(
         "the password is correct for {}",
         escape(&account.login_name)
     );
-    context.show(&AccountRecord::from(account), text)
+    context.show(&printer.account_json(account), text)
 }

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use quorid_admin::model::names::values;
-use quorid_api::{AccountName, NewAccount};
+use quorid_api::{AccountName, NewAccount, Read};
 
 use crate::{
     commands::{
@@ -13,8 +13,8 @@ use crate::{
         assignment::{InitialAttributes, looks_like_assignment},
         context::Context,
         errors::{CommandFailure, CommandResult},
+        objects::Printer,
         password::{self, PasswordOptions, PasswordPrompt},
-        record::AccountRecord,
         terminal::escape,
     },
 };
@@ -113,12 +113,13 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         password,
         ..NewAccount::default()
     };
+    let printer = Printer::new(Read::Linearizable, context).await?;
     let account = context.client(args.dry_run).create_account(new).await?;
-    let record = AccountRecord::from(account);
+    let id = account.id.clone();
     if context.out.is_json() || args.dry_run {
-        record.show(context)?;
+        printer.account(account)?;
     } else {
-        context.out.line(record.id())?;
+        context.out.line(&id)?;
     }
     if !args.invite || args.dry_run {
         return Ok(());
@@ -129,7 +130,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         ..SendOptions::default()
     };
     let invited = async {
-        let account = [AccountName::meant_by(record.id())];
+        let account = [AccountName::meant_by(&id)];
         let report = invitation::invite(&account, options, context).await?;
         report.into_result()
     };

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use quorid_admin::json::Json;
 use quorid_lab::table::TextTable;
-use serde_json::json;
 
 use crate::shared::{
     context::Context,
@@ -41,8 +41,7 @@ pub(super) async fn run(args: InactiveArgs, context: &Context) -> CommandResult 
              settings --set dormant_limit={total}"
         ));
     }
-    let mut table = TextTable::new(&["username", "last login", "disabled at", "mail"]);
-    let mut accounts = Vec::new();
+    let mut table = TextTable::new(&["username", "last login", "disabled at", "email"]);
     for account in &report.accounts {
         let last_login = time(account.last_login_day);
         let deadline = time(account.disable_time);
@@ -56,19 +55,11 @@ pub(super) async fn run(args: InactiveArgs, context: &Context) -> CommandResult 
                 "no address"
             },
         ]);
-        accounts.push(json!({
-            "id": account.id,
-            "login_name": account.login_name,
-            "last_login_day": last_login,
-            "disable_time": deadline,
-            "has_mail": account.has_mail,
-        }));
     }
     let text = if total == 0 {
         "no inactive users".to_owned()
     } else {
         format!("{table}\n{total} in total")
     };
-    let json = json!({"accounts": accounts, "total": total, "after_ms": report.after_ms, "held": report.held});
-    context.out.result(&json, text)
+    context.out.result(&Json(&report), text)
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use quorid_api::{AccountName, Read};
 
 use crate::shared::{
-    consistency::ConsistencyOptions, context::Context, errors::CommandResult, record::AccountRecord,
+    consistency::ConsistencyOptions, context::Context, errors::CommandResult, objects::Printer,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -31,6 +31,6 @@ pub(crate) async fn run(args: LookupAccountArgs, context: &Context) -> CommandRe
 
 /// Shows an account by its username or UUID.
 pub(crate) async fn show(name: AccountName, read: Read, context: &Context) -> CommandResult {
-    let account = context.client.get_account_with_groups(&name, read).await?;
-    AccountRecord::with_groups(account).show(context)
+    let printer = Printer::new(read, context).await?;
+    printer.account(context.client.get_account_with_groups(&name, read).await?)
 }

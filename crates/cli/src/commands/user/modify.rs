@@ -5,14 +5,14 @@ use quorid_admin::{
     apps::warnings::after_renaming,
     authentication::requirement::{Scope, Warnings},
 };
-use quorid_api::{Error, Password, PasswordChange, Reason, UpdateAccount};
+use quorid_api::{Error, Password, PasswordChange, Read, Reason, UpdateAccount};
 
 use crate::shared::{
     assignment::AttributeChangeOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
+    objects::Printer,
     password::{self, NewPasswordOptions, PasswordOptions, PasswordPrompt, PasswordSource},
-    record::AccountRecord,
     terminal::escape,
 };
 
@@ -78,6 +78,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
         return Err(CommandFailure::usage("no changes specified")
             .hint("a new username, --full-name, --set, --new-password or --remove-password"));
     }
+    let printer = Printer::new(Read::Linearizable, context).await?;
     let mut change = UpdateAccount::of(context.user(&args.old_login_name).await?);
     change.login_name = args.new_login_name;
     change.real_name = args.real_name;
@@ -99,7 +100,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     context.out.warn_all(warnings.0);
     let warnings = after_renaming(&args.old_login_name, &account, &context.client).await;
     context.out.warn_all(warnings);
-    AccountRecord::from(account).show(context)
+    printer.account(account)
 }
 
 /// Sends a change of an account with its current password, if one is given. If the server requires

@@ -1,14 +1,13 @@
 //! `quorid ssh-keys`: prints the SSH keys of an account, for sshd.
 
-use std::time::SystemTime;
-
 use clap::Args;
 use quorid_admin::model::names::values;
-use quorid_api::{Account, AccountName};
-use quorid_directory::is_true;
+use quorid_api::AccountName;
 use quorid_formats::entries::stored_username;
 
-use crate::shared::{consistency::ConsistencyOptions, context::Context, errors::CommandResult};
+use crate::shared::{
+    consistency::ConsistencyOptions, context::Context, errors::CommandResult, objects::login_block,
+};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -31,12 +30,11 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
     let read = args.read.read(context)?;
     let name = AccountName::meant_by(&args.login_name);
     let account = context.client.get_account(&name, read).await?;
-    let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     // The host treats `admin` and `admİn` as different users, so return no keys for another
     // spelling that finds the same account.
     let is_other_spelling =
         matches!(&name, AccountName::Login(login) if stored_username(login) != account.login_name);
-    let keys = if may_log_in(&account, &now) && !is_other_spelling {
+    let keys = if login_block(&account).is_none() && !is_other_spelling {
         values(&account.attributes, "ssh_public_key")
     } else {
         &[]
@@ -45,18 +43,4 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
         return context.out.json(&keys);
     }
     keys.iter().try_for_each(|key| context.out.line(key))
-}
-
-/// Whether the account is not disabled, not expired and already valid at the time `now`. Times are
-/// compared as texts, because all are in UTC with whole seconds.
-fn may_log_in(account: &Account, now: &str) -> bool {
-    let any_value = |name, predicate: &dyn Fn(&str) -> bool| {
-        values(&account.attributes, name)
-            .iter()
-            .any(|value| predicate(value))
-    };
-    let disabled = any_value("disabled", &is_true);
-    let not_yet_valid = any_value("valid_from", &|from| now < from);
-    let expired = any_value("expires", &|end| end <= now);
-    !(disabled || not_yet_valid || expired)
 }

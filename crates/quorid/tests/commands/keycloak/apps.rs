@@ -400,7 +400,7 @@ async fn an_unknown_step_hides_neither_a_second_factor_nor_a_later_change_of_its
     let report = directory.migrate_realm(&realm, &users, &[]).text;
     directory.follow_advice(&report, "user-session-limits");
     assert_eq!(directory.claims_of("ben", "wiki").await, None);
-    let is_disabled = || directory.lookup("wiki")["attributes"]["disabled"][0] == "true";
+    let is_disabled = || directory.lookup("wiki")["disabled"] == true;
     assert!(!is_disabled());
     realm["authenticatorConfig"] = json!([{"alias": "limit", "config": {"userRealmLimit": "1"}}]);
     directory.migrate_realm(&realm, &users, &[]);

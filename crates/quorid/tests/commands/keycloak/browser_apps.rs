@@ -334,7 +334,7 @@ async fn restrictions_that_are_defaults_in_keycloak_come_along() {
         report.contains("the export is from Keycloak 27.0"),
         "{report}"
     );
-    let flag = |name, attribute| directory.lookup(name)["attributes"][attribute] == json!(["true"]);
+    let flag = |name, attribute| directory.lookup(name)["attributes"][attribute] == true;
     assert!(flag("vault", "needs_fresh_login") && !flag("canteen", "needs_fresh_login"));
     assert!(flag("urn-crm", "saml_strict"));
 

@@ -88,8 +88,7 @@ async fn mass_absence_and_the_return_of_an_admin_need_approval() {
         user("dora", 4),
     ];
     let migrate = |users, options| directory.migrate_realm(&realm(), users, options).exit;
-    let are_disabled =
-        || ["ben", "cleo"].map(|name| !directory.lookup(name)["attributes"]["disabled"].is_null());
+    let are_disabled = || ["ben", "cleo"].map(|name| directory.lookup(name)["disabled"] == true);
     assert_eq!(migrate(&users[..], &[][..]), 0);
     directory.succeed(&[
         "group",
@@ -255,7 +254,7 @@ async fn a_run_keeps_what_an_admin_has_added() {
             "https://other.example.org/more"
         ])
     );
-    assert_eq!(other["needs_pkce"], json!(["true"]));
+    assert_eq!(other["needs_pkce"], true);
     assert!(
         directory
             .succeed(&["group", "show", "role:author"])
@@ -310,7 +309,7 @@ async fn clients_swap_their_ids_and_each_keeps_its_secret_and_the_roles_from_an_
             "{name} {id}"
         );
     }
-    let renamed = directory.lookup(first.as_str().expect("an id"))["login_name"].clone();
+    let renamed = directory.lookup(first.as_str().expect("an id"))["name"].clone();
     let writers = directory.succeed(&["group", "show", "writers"]);
     assert!(
         writers.contains(&format!("{}:editor", renamed.as_str().expect("a name"))),
@@ -384,7 +383,7 @@ async fn one_run_swaps_addresses_removes_values_and_names_who_has_a_taken_one() 
     set_addresses(&mut users, ["north", "south", "west"]);
     users[0]["attributes"] = json!({"department": ["Sales"]});
     directory.migrate_realm(&realm(), &users, &[]);
-    assert_eq!(values("ben", "department"), json!(["Sales"]));
+    assert_eq!(values("ben", "department"), "Sales");
     directory.succeed(&["modify", "ben", "--set", "title=Clerk"]);
 
     set_addresses(&mut users, ["south", "north", "south"]);
@@ -404,7 +403,7 @@ async fn one_run_swaps_addresses_removes_values_and_names_who_has_a_taken_one() 
     assert_eq!(values("cleo", "mail"), json!(["north@example.org"]));
     assert_eq!(values("dora", "mail"), Value::Null);
     assert_eq!(values("ben", "department"), Value::Null);
-    assert_eq!(values("ben", "title"), json!(["Clerk"]));
+    assert_eq!(values("ben", "title"), "Clerk");
 }
 
 #[tokio::test(flavor = "multi_thread")]

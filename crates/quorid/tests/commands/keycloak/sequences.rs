@@ -137,7 +137,7 @@ async fn compare(directory: &CliTestCluster, realm: &Realm, ended: &Ended, vault
         let mut browser = Browser::default();
         browser.log_in(at, name).await;
         let holder = if browser.is_logged_in(at).await {
-            let former = directory.lookup(name)["attributes"]["former_subject"][0].clone();
+            let former = directory.lookup(name)["attributes"]["former_subject"].clone();
             let holder = realm.users.iter().find(|(id, _)| former == subject(**id));
             assert!(holder.is_none_or(|(_, user)| !user.is_disabled), "{name}");
             assert!(holder.is_some(), "{name}");
