@@ -31,7 +31,14 @@ impl Frontend {
             Some(_) | None => &*self.console_address,
         };
         let address = format!("{address}/").replacen(":443/", "/", 1);
-        format!("https://{address}console/{path}")
+        // Only a test server has a plain HTTP URL.
+        let url = self.shared.url.as_deref().unwrap_or_default();
+        let scheme = if url.starts_with("http:") {
+            "http"
+        } else {
+            "https"
+        };
+        format!("{scheme}://{address}console/{path}")
     }
 
     /// URL of the page that sets a new password, for a link in an email. Unless `console_address`

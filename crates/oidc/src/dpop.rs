@@ -111,7 +111,9 @@ fn is_endpoint(url: &str, issuer: &OidcIssuerUrl, path: &str) -> bool {
         .next()
         .and_then(|url| url.strip_suffix(path));
     origin.is_some_and(|origin| {
-        !origin.ends_with('/') && OidcIssuerUrl::normalize(origin).as_ref() == Ok(issuer)
+        // `normalize` rejects the plain HTTP issuer of a test server.
+        origin == issuer.as_str()
+            || (!origin.ends_with('/') && OidcIssuerUrl::normalize(origin).as_ref() == Ok(issuer))
     })
 }
 

@@ -37,6 +37,7 @@ const HOST_BYTES_MAX: usize = 253;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OidcIssuerUrl {
     url: String,
+    host_start: usize,
     host_end: usize,
 }
 
@@ -93,14 +94,19 @@ impl OidcIssuerUrl {
         let port = port
             .map(|digits| parse_port(digits).ok_or(InvalidOidcIssuerUrl::Port))
             .transpose()?;
-        let host_end = Self::SCHEME.len() + host.len();
+        let host_start = Self::SCHEME.len();
+        let host_end = host_start + host.len();
         let url = match port {
             // The canonical issuer URL omits port 443, as browsers and many apps do.
             None | Some(443) => format!("{}{host}", Self::SCHEME),
             Some(port) => format!("{}{host}:{port}", Self::SCHEME),
         };
         match path {
-            _ if text == url => Ok(Self { url, host_end }),
+            _ if text == url => Ok(Self {
+                url,
+                host_start,
+                host_end,
+            }),
             "" | "/" => Err(InvalidOidcIssuerUrl::Spelling(url)),
             _ => Err(InvalidOidcIssuerUrl::Path(url)),
         }
@@ -114,6 +120,23 @@ impl OidcIssuerUrl {
         }
     }
 
+    /// Parses the issuer of a test server, `http://localhost:PORT`. No other function for input
+    /// accepts plain HTTP, so the caller must check that the server is a test server.
+    pub fn parse_loopback(text: &str) -> Option<Self> {
+        let port = parse_port(text.strip_prefix("http://localhost:")?)?;
+        // Browsers omit port 80, so that URL would have two spellings.
+        (port != 80).then(|| Self {
+            url: text.to_owned(),
+            host_start: "http://".len(),
+            host_end: "http://localhost".len(),
+        })
+    }
+
+    /// Parses the issuer that a cluster has stored, which may be that of a test server.
+    pub fn parse_stored(text: &str) -> Result<Self, InvalidOidcIssuerUrl> {
+        Self::parse_loopback(text).map_or_else(|| Self::parse(text), Ok)
+    }
+
     /// The issuer as text, without a slash at its end.
     pub fn as_str(&self) -> &str {
         &self.url
@@ -121,12 +144,12 @@ impl OidcIssuerUrl {
 
     /// Host name, which is also the RP ID of passkeys.
     pub fn host(&self) -> &str {
-        &self.url[Self::SCHEME.len()..self.host_end]
+        &self.url[self.host_start..self.host_end]
     }
 
     /// Host name, and the port unless it is 443.
     pub fn authority(&self) -> &str {
-        &self.url[Self::SCHEME.len()..]
+        &self.url[self.host_start..]
     }
 
     /// Port number, also if it is the default.

@@ -13,7 +13,7 @@ mod memory;
 pub mod proxy;
 mod settings;
 
-use std::{path::PathBuf, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use quorid_api::proto::SharedFallback;
 use quorid_directory::FeatureLevel;
@@ -240,8 +240,25 @@ impl ValidatedServerConfig {
             let url = text.map(OidcIssuerUrl::normalize).transpose();
             url.map_err(invalid_setting(key))
         };
+        // Only a test server, which no other host can reach or join, can have a plain HTTP URL.
+        let is_loopback = |listen: &str| {
+            listen
+                .parse::<SocketAddr>()
+                .is_ok_and(|address| address.ip().is_loopback())
+        };
+        let is_isolated = initial_servers.len() == 1
+            && is_loopback(&client_listen)
+            && is_loopback(&peer_listen)
+            && settings.http_listen.is_none();
         // The URL and the audit log come from the table `fallback` unless they are configured.
-        let url = parse_url("url", settings.url.as_deref())?;
+        let url = match settings
+            .url
+            .as_deref()
+            .and_then(OidcIssuerUrl::parse_loopback)
+        {
+            Some(url) if is_isolated => Some(url),
+            Some(_) | None => parse_url("url", settings.url.as_deref())?,
+        };
         let mut fallback = settings.fallback;
         // Unless `fallback.defaults` is false, backups and the audit log default to paths in the
         // data directory.

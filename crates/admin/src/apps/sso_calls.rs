@@ -3,6 +3,7 @@
 use quorid_api::proto::{
     ChangeSsoRequest, ClaimsPreview, GetSsoRequest, PreviewClaimsRequest, SsoConfiguration,
 };
+use quorid_oidc::OidcIssuerUrl;
 
 use crate::{
     call::{Call, CallResult},
@@ -17,9 +18,16 @@ impl Call<'_> {
 
     pub(crate) async fn change_sso(
         self,
-        request: ChangeSsoRequest,
+        mut request: ChangeSsoRequest,
     ) -> CallResult<SsoConfiguration> {
-        let change = convert::sso_change(request)?;
+        // A plain HTTP issuer must equal the setting `url`, where only a test server can have one.
+        let test_issuer = OidcIssuerUrl::parse_loopback(&request.issuer)
+            .filter(|issuer| self.frontend.shared.url.as_deref() == Some(issuer.as_str()));
+        if test_issuer.is_some() {
+            request.issuer.clear();
+        }
+        let mut change = convert::sso_change(request)?;
+        change.issuer = change.issuer.or(test_issuer);
         let sso = self.service.sso();
         let changed = sso.configure(self.caller, change, &self.frontend.threads);
         Ok(changed

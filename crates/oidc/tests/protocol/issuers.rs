@@ -5,6 +5,30 @@ use quorid_oidc::{InvalidOidcIssuerUrl, OidcIssuerUrl, discovery};
 use crate::support::KEY;
 
 #[test]
+fn plain_http_is_only_for_a_test_server_on_localhost() {
+    let text = "http://localhost:8080";
+    let issuer = OidcIssuerUrl::parse_loopback(text).expect("valid");
+    assert_eq!(issuer.host(), "localhost");
+    assert_eq!(issuer.authority(), "localhost:8080");
+    assert_eq!(issuer.port(), 8080);
+    assert_eq!(OidcIssuerUrl::parse_stored(text), Ok(issuer));
+    assert_eq!(
+        OidcIssuerUrl::normalize(text),
+        Err(InvalidOidcIssuerUrl::Scheme)
+    );
+    for wrong in [
+        "http://localhost",
+        "http://localhost:80",
+        "http://localhost:8080/",
+        "http://localhost:8080@example.org",
+        "http://localhost.example.org:8080",
+        "http://192.0.2.1:8080",
+    ] {
+        assert!(OidcIssuerUrl::parse_stored(wrong).is_err(), "{wrong}");
+    }
+}
+
+#[test]
 fn an_issuer_has_one_spelling_and_errors_show_it() {
     for (text, host) in [
         ("https://id.example.org", "id.example.org"),

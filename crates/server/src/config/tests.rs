@@ -358,6 +358,36 @@ fn a_login_by_token_needs_a_user_a_client_and_tls() {
 }
 
 #[test]
+fn only_a_single_server_on_loopback_can_have_a_plain_http_url() {
+    let alone = "--initial-servers=n1=127.0.0.1:7401,127.0.0.1:7400";
+    let client = "--client-listen=127.0.0.1:7400";
+    let peer = "--peer-listen=127.0.0.1:7401";
+    let url = "--url=http://localhost:8080";
+    let config = load(&[alone, client, peer, url]).expect("valid");
+    assert_eq!(
+        config.shared().url.as_deref(),
+        Some("http://localhost:8080")
+    );
+    let second = "--initial-servers=n2=127.0.0.1:7403,127.0.0.1:7402";
+    let proxy_port = "--http-listen=127.0.0.1:7480";
+    let table: [&[&str]; 6] = [
+        &[alone, client, url],
+        &[alone, peer, url],
+        &[alone, second, client, peer, url],
+        &[alone, client, peer, url, proxy_port],
+        &[alone, client, peer, "--url=http://id.example.org:8080"],
+        &[alone, client, peer, "--fallback-url=http://localhost:8080"],
+    ];
+    for flags in table {
+        let error = load(flags).expect_err("plain HTTP").to_string();
+        assert!(
+            error.contains("must begin with https://"),
+            "{flags:?}: {error}"
+        );
+    }
+}
+
+#[test]
 fn links_start_with_the_url_unless_the_console_has_its_own_address() {
     let table: [(&[&str], &str); 6] = [
         (&[], "10.0.0.1:7400"),

@@ -316,7 +316,7 @@ fn decrypt_issuer(
     Ok(Issuer {
         earlier_secrets: earlier.collect(),
         verified_tokens: VerifiedTokens::default(),
-        url: OidcIssuerUrl::parse(&stored.issuer).map_err(IssuerError::Url)?,
+        url: OidcIssuerUrl::parse_stored(&stored.issuer).map_err(IssuerError::Url)?,
         rs256_key: rs256_key.ok_or(IssuerError::NoSigningKey)?,
         es256_key,
         saml_keys,

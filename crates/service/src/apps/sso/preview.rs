@@ -66,7 +66,8 @@ impl Sso<'_> {
         let app = or_rejected(&view, view.find(&request.app)?)?;
         let account = or_rejected(&view, view.find(&request.account)?)?;
         let configuration = view.sso_configuration()?;
-        let Some(issuer) = configuration.and_then(|sso| OidcIssuerUrl::parse(&sso.issuer).ok())
+        let Some(issuer) =
+            configuration.and_then(|sso| OidcIssuerUrl::parse_stored(&sso.issuer).ok())
         else {
             return AtRevision::read_from(&view, refusal("single sign-on is not set up"));
         };
