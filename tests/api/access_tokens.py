@@ -2,7 +2,7 @@
 """Follows docs/operations/protect-api.md, and tests whom real programs let in with Quorid's access tokens.
 
     access_tokens.py                      runs all trials
-    access_tokens.py mcp apache           runs these; the others are pyjwt, keys, agents, dpop and kills
+    access_tokens.py mcp apache           runs these; the others are pyjwt, keys, agents, dpop, demo and kills
     access_tokens.py kills --kills 20     kills so many leaders while machines ask for tokens, instead of 2
     access_tokens.py --can                only installs the libraries; exit code 77 if the trials cannot run here
 
@@ -28,6 +28,7 @@ environment.enter("api")
 
 import agents  # noqa: E402
 import client_keys  # noqa: E402
+import demo_server  # noqa: E402
 import dpop  # noqa: E402
 import kills  # noqa: E402
 import mcp_sdk  # noqa: E402
@@ -42,7 +43,7 @@ from clients import BILLING, add_person  # noqa: E402
 PROGRAMS = {"pyjwt": pyjwt_api.test, "mcp": mcp_sdk.test, "apache": mod_oauth2.test}
 # Trials of clients that an operator cannot change. They share one API.
 CLIENTS = {"keys": client_keys.test, "agents": agents.test, "dpop": dpop.test}
-TRIALS = [*PROGRAMS, *CLIENTS, "kills"]
+TRIALS = [*PROGRAMS, *CLIENTS, "demo", "kills"]
 
 
 def main() -> None:
@@ -102,6 +103,8 @@ def test(cluster: Cluster, folder: Path, trials: list[str], kill_count: int) -> 
         journal = Journal(cluster)
         for name in clients:
             CLIENTS[name](journal)
+    if "demo" in trials:
+        demo_server.test(cluster, folder)
     if "kills" in trials:
         kills.test(cluster, kill_count)
 

@@ -113,6 +113,7 @@ fn common_command_lines_are_accepted() {
         "completions zsh",
         "demo --servers 5 --dir demo --access open",
         "demo --tour --samples samples/accounts.csv",
+        "demo --port 8080 --seed seed.toml",
     ] {
         let words = ["quorid"].into_iter().chain(line.split_whitespace());
         if let Err(error) = QuoridCommandLine::try_parse_from(words) {
@@ -137,6 +138,9 @@ fn wrong_command_lines_are_refused() {
         "bench mail --rounds 0",
         "completions elvish",
         "demo --servers 0",
+        "demo --port 80",
+        "demo --port 8080 --servers 3",
+        "demo --seed seed.toml --dir demo",
         "demo --tour --servers 5",
         "demo --samples samples/accounts.csv",
         "cluster add s4",

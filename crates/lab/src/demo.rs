@@ -5,12 +5,15 @@
 
 mod app;
 mod commands;
+mod gateway;
 mod interactive;
 mod measure;
 mod narrator;
 mod record;
 mod sample;
+mod seed;
 mod start_time;
+mod test_server;
 mod tour;
 mod trace;
 mod watcher;
@@ -31,12 +34,16 @@ use super::{
 /// Time limit for any event that a demonstration waits for.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Options that `--port` and `--seed` exclude.
+const NOT_FOR_TEST_SERVER: [&str; 5] = ["servers", "dir", "tour", "trace", "bench"];
+
 /// Example command lines for the help text of `quorid demo`.
 pub const EXAMPLES: &str = "\
 Examples:
   quorid demo                                three servers, until Ctrl-C
   quorid demo --servers 5 --access open      anyone can create and look up accounts
   quorid demo --dir demo                     keeps the cluster in ./demo, including settings you add
+  quorid demo --port 8080 --seed seed.toml   a test server for your app, at http://localhost:8080
   quorid demo --tour                         demonstrates and checks elections and crashes
   quorid demo --tour --stage stage.toml      the same on hosts or in containers
   quorid demo --bench                        speed, memory, disk, and recovery time
@@ -60,6 +67,14 @@ pub struct DemoCommandArgs {
     /// Timeout preset for the servers [default: lan, or as configured in --dir; busy for --tour]
     #[arg(long, value_enum, conflicts_with_all = ["stage", "trace"])]
     timing: Option<RaftTimingPreset>,
+    /// Run a test server for apps: one temporary server with single sign-on over plain HTTP, on
+    /// this port of localhost [default with --seed: a free port]
+    #[arg(long, conflicts_with_all = NOT_FOR_TEST_SERVER,
+        value_parser = clap::value_parser!(u16).range(1024..))]
+    port: Option<u16>,
+    /// Run a test server with the users, groups and apps in this TOML file
+    #[arg(long, value_name = "FILE", conflicts_with_all = NOT_FOR_TEST_SERVER)]
+    seed: Option<PathBuf>,
     /// Demonstrate elections, crashes and recoveries on three servers, check the results, and exit
     #[arg(long, conflicts_with = "servers")]
     tour: bool,
@@ -114,6 +129,9 @@ async fn demonstrate(args: DemoCommandArgs, out: Printer) -> LabResult {
     }
     if let Some(dir) = &args.dir {
         builder = builder.directory(dir);
+    }
+    if args.port.is_some() || args.seed.is_some() {
+        return test_server::run(builder, &program, args.port, args.seed.as_deref(), out).await;
     }
     if args.tour {
         let cluster = match &args.stage {

@@ -43,6 +43,14 @@ pub enum LabError {
     /// The file with sample accounts is empty.
     #[error("the sample file contains no users")]
     NoSample,
+    /// The seed file of a test server cannot be read or applied.
+    #[error("cannot load the seed file `{}`: {why}", path.display())]
+    Seed {
+        /// Path of the seed file.
+        path: PathBuf,
+        /// Description of the problem, which may have several lines.
+        why: String,
+    },
     /// The load test looks accounts up, but the cluster has none.
     #[error("the directory has no accounts to look up; create some first")]
     NoAccounts,

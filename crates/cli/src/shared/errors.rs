@@ -386,6 +386,7 @@ impl From<LabError> for CommandFailure {
             LabError::Fault(_) => Self::fault(message),
             LabError::DirectoryInUse(_) => Self::usage(message).hint("another --dir, or none"),
             LabError::NoSample => Self::usage(message),
+            LabError::Seed { .. } => Self::input(message),
             LabError::NoAccounts => {
                 Self::check_failed(Cause::NothingToLookUp, message).hint(hints::ACCOUNTS)
             }

@@ -266,7 +266,7 @@ async fn forward(listener: TcpListener, servers: Vec<String>) {
 }
 
 /// Creates a TLS client that trusts the CA of the cluster.
-fn tls_connector(cluster: &Testbed) -> LabResult<TlsConnector> {
+pub(super) fn tls_connector(cluster: &Testbed) -> LabResult<TlsConnector> {
     let roots = pem::trusted(&cluster.authority());
     let roots = roots.map_err(|error| LabError::fault(error.to_string()))?;
     let provider = Arc::new(quorid_api::tls::provider());

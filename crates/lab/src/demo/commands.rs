@@ -26,6 +26,8 @@ pub(super) struct CliRunner {
     /// Home directory for `quorid` commands, so that they do not use the user's configuration and
     /// cache.
     home: PathBuf,
+    /// Working directory of the commands. `None` for that of this process.
+    pub(super) directory: Option<PathBuf>,
 }
 
 /// Output and exit code of a `quorid` command.
@@ -48,6 +50,7 @@ impl CliRunner {
             command,
             variables,
             home: cluster.directory().join("home"),
+            directory: None,
         }
     }
 
@@ -73,6 +76,9 @@ impl CliRunner {
             if name.to_string_lossy().starts_with("QUORID_") {
                 command.env_remove(&name);
             }
+        }
+        if let Some(directory) = &self.directory {
+            command.current_dir(directory);
         }
         let output = command
             .args(leading_args)
