@@ -113,6 +113,9 @@ pub struct ClusterNodeConfig {
     pub join: bool,
     /// True if this server may form a cluster without other servers.
     pub form_alone: bool,
+    /// True for a temporary test server. It forms its cluster at once, because no member of an
+    /// earlier cluster can call it.
+    pub is_test_server: bool,
     /// The highest feature level that this server supports. Tests and simulations set a lower level
     /// to imitate an older server.
     pub supports: FeatureLevel,

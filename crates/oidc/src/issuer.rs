@@ -137,6 +137,11 @@ impl OidcIssuerUrl {
         Self::parse_loopback(text).map_or_else(|| Self::parse(text), Ok)
     }
 
+    /// Whether this is the issuer of a test server.
+    pub fn is_plain_http(&self) -> bool {
+        !self.url.starts_with(Self::SCHEME)
+    }
+
     /// The issuer as text, without a slash at its end.
     pub fn as_str(&self) -> &str {
         &self.url

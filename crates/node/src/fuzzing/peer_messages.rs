@@ -210,6 +210,7 @@ fn config() -> ClusterNodeConfig {
         initial_servers: vec![server(1), server(2)],
         join: false,
         form_alone: false,
+        is_test_server: false,
         supports: FeatureLevel::SUPPORTED,
         raise_level_after: Duration::ZERO,
         data_dir: "/data".into(),

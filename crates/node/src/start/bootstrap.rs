@@ -256,7 +256,7 @@ async fn await_initial_servers(
         }
         if missing.is_empty() {
             let since = all_ready_since.get_or_insert_with(Instant::now);
-            if since.elapsed() >= LISTEN_TIME {
+            if config.is_test_server || since.elapsed() >= LISTEN_TIME {
                 return Ok(identity_store.formed().cloned());
             }
         } else {

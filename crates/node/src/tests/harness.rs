@@ -228,6 +228,7 @@ impl TestCluster {
             initial_servers: self.servers.clone(),
             join: false,
             form_alone: self.servers.len() == 1,
+            is_test_server: false,
             supports: self.supports.get(&number).copied().unwrap_or_default(),
             raise_level_after: self.holds.get(&number).copied().unwrap_or_default(),
             data_dir: self.folder.path().join(&self.servers[number].name),

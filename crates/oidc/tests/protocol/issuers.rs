@@ -11,6 +11,7 @@ fn plain_http_is_only_for_a_test_server_on_localhost() {
     assert_eq!(issuer.host(), "localhost");
     assert_eq!(issuer.authority(), "localhost:8080");
     assert_eq!(issuer.port(), 8080);
+    assert!(issuer.is_plain_http());
     assert_eq!(OidcIssuerUrl::parse_stored(text), Ok(issuer));
     assert_eq!(
         OidcIssuerUrl::normalize(text),
@@ -37,6 +38,7 @@ fn an_issuer_has_one_spelling_and_errors_show_it() {
     ] {
         let issuer = OidcIssuerUrl::parse(text).expect("valid");
         assert_eq!((issuer.as_str(), issuer.host()), (text, host));
+        assert!(!issuer.is_plain_http());
         assert_eq!(issuer.url("/x"), format!("{text}/x"));
     }
     let right = || "https://id.example.org".to_owned();

@@ -506,6 +506,7 @@ fn node_config(config: &ValidatedServerConfig) -> ClusterNodeConfig {
         initial_servers: config.initial_servers.clone(),
         join: config.join,
         form_alone: config.form_alone,
+        is_test_server: config.url.as_ref().is_some_and(|url| url.is_plain_http()),
         supports: config.supports,
         raise_level_after: config.raise_level_after,
         data_dir: config.data_dir.clone(),
