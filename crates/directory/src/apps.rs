@@ -6,6 +6,7 @@ pub(crate) mod api;
 pub mod app;
 pub(crate) mod assertion;
 pub(crate) mod claim;
+pub mod cli_client;
 pub mod client;
 pub(crate) mod grant;
 pub mod levels;

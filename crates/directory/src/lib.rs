@@ -41,7 +41,7 @@ pub use apps::{
     app::{self, is_api, is_app, is_oauth_client},
     assertion::Assertion,
     claim::{Source, Subject, attribute_claims, claim_path, fill_template, filter_groups},
-    client,
+    cli_client, client,
     grant::{
         AffectedAccounts, GrantState, InvalidGrant, OauthAppGrant, SweepCursor, ValidGrant,
         affected_accounts, check_grant, has_stale_logins, is_grant_valid,

@@ -15,6 +15,7 @@ use crate::{
     apps::{
         access::{check_apps_of_deleted, keep_edited_app_closed},
         claim::check_former_subject,
+        cli_client::require_client,
         client,
         sso::backchannel_logouts,
     },
@@ -310,7 +311,13 @@ impl<V: StateView> OperationExecution<'_, V> {
                 self.revoke(revocation)
             }
             Operation::CreateToken { account, token } => {
-                let account = find(view, account)?;
+                let account = if token.purpose == TokenPurpose::DeviceLogin
+                    && let ObjectSelector::AccountId(app) = account
+                {
+                    require_client(view, *app)?
+                } else {
+                    find(view, account)?
+                };
                 if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
                     authorize(Action::CreateToken(&account, token.purpose))?;
                 }

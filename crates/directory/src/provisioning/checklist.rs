@@ -6,6 +6,7 @@
 
 use super::consequences::may_affect_login;
 use crate::{
+    apps::cli_client,
     engine::{
         event::{ObjectChangeKind, StateChangeEvent},
         execute::{OperationExecution, RuleResult, find_account},
@@ -147,6 +148,10 @@ pub(crate) fn note_login<V: StateView>(
     now: Time,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
     if account.kind != ObjectKind::User || view.level()? < FeatureLevel::EVIDENCE {
+        return Ok(None);
+    }
+    // The command line keeps no account or session that would need offboarding.
+    if app == cli_client::ID {
         return Ok(None);
     }
     let mut checklist = view.checklist(&account.id)?.unwrap_or_default();

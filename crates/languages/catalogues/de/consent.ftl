@@ -12,5 +12,6 @@ consent-email = Ihre E-Mail-Adresse
 consent-phone = Ihre Telefonnummer
 consent-groups = Die Gruppen, denen Sie angehören
 consent-offline = Zugriff auf diese Daten, bis Sie ihn beenden, auch wenn Sie abgemeldet sind
+consent-cli = Administratorzugriff über eine Kommandozeile, für bis zu 8 Stunden: Sie kann alles tun, was Ihre Rollen erlauben
 consent-api = Zugriff auf { $api } in Ihrem Namen
 consent-api-scopes = Zugriff auf { $api } in Ihrem Namen: { $scopes }

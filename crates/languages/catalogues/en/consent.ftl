@@ -10,5 +10,6 @@ consent-email = Your email address
 consent-phone = Your phone number
 consent-groups = Your group memberships
 consent-offline = Access to this data until you revoke it, even when you are logged out
+consent-cli = Admin access from a command line, for up to 8 hours: it can do everything that your roles allow
 consent-api = Access to { $api } on your behalf
 consent-api-scopes = Access to { $api } on your behalf: { $scopes }

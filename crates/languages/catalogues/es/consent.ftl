@@ -12,5 +12,6 @@ consent-email = Tu dirección de correo
 consent-phone = Tu número de teléfono
 consent-groups = Los grupos a los que perteneces
 consent-offline = Acceso a estos datos hasta que lo retires, incluso con la sesión cerrada
+consent-cli = Acceso de administración desde una línea de comandos, durante un máximo de 8 horas: podrá hacer todo lo que permitan tus roles
 consent-api = Acceso a { $api } en tu nombre
 consent-api-scopes = Acceso a { $api } en tu nombre: { $scopes }

@@ -12,5 +12,6 @@ consent-email = Votre adresse e-mail
 consent-phone = Votre numéro de téléphone
 consent-groups = Les groupes dont vous faites partie
 consent-offline = L’accès à ces données jusqu’à ce que vous y mettiez fin, même après votre déconnexion
+consent-cli = Un accès d’administration en ligne de commande, pendant 8 heures au plus, avec tous les droits de vos rôles
 consent-api = L’accès à { $api } en votre nom
 consent-api-scopes = L’accès à { $api } en votre nom : { $scopes }

@@ -12,5 +12,6 @@ consent-email = Seu endereço de e-mail
 consent-phone = Seu número de telefone
 consent-groups = Os grupos dos quais você faz parte
 consent-offline = Acesso a estes dados até que você o encerre, mesmo depois de sair
+consent-cli = Acesso de administração por uma linha de comando, por até 8 horas: ela poderá fazer tudo o que suas funções permitem
 consent-api = Acesso a { $api } em seu nome
 consent-api-scopes = Acesso a { $api } em seu nome: { $scopes }

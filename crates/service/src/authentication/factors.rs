@@ -15,7 +15,7 @@ mod sealed;
 use quorid_directory::{
     AccountToken, Action, DirectoryObject, DirectorySetting, LoginRequirement, LoginSupport,
     ObjectId, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Role,
-    StateView as _, Time, TokenId, TokenPurpose, WorkingMethods,
+    StateView as _, Time, TokenId, TokenPurpose, WorkingMethods, cli_client::find_client,
 };
 use quorid_factors::PasskeyError;
 use quorid_runtime::access::AccessDenied;
@@ -296,7 +296,7 @@ impl Factors<'_> {
         if app.needs_fresh_login && !is_fresh {
             return Ok(Some(LoginRequirement::FreshLogin));
         }
-        let Some(app) = view.object(&app.id)? else {
+        let Some(app) = find_client(&view, &app.id)? else {
             return Ok(None);
         };
         for (requirement, is_met) in [

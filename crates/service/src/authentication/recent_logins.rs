@@ -14,7 +14,8 @@ use std::{cmp::Reverse, net::IpAddr};
 
 use parking_lot::MutexGuard;
 use quorid_directory::{
-    Action, DirectoryObject, ObjectId, ObjectSelector, ObjectView as _, Principal, Role, Time,
+    Action, DirectoryObject, ObjectId, ObjectSelector, Principal, Role, Time,
+    cli_client::find_client,
 };
 use quorid_state::ReadView;
 
@@ -260,9 +261,7 @@ fn merge_for(reader: &LoginReader, mut all: Vec<MergedAttempts>) -> Vec<MergedAt
 fn entry(view: &ReadView, attempts: MergedAttempts) -> Result<LoginEntry, ServiceError> {
     let attempt = attempts.attempt;
     let app = attempt.app.map(|id| {
-        let name = view
-            .object(&id)?
-            .map(|app| to_sso_app(app).registration.name);
+        let name = find_client(view, &id)?.map(|app| to_sso_app(app).registration.name);
         Ok::<_, ServiceError>(name.unwrap_or_else(|| id.to_string()))
     });
 

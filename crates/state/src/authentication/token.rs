@@ -7,7 +7,7 @@ use prost::Message as _;
 use quorid_directory::{
     AccessOrigin, AccountToken, AdminAccess, ApiAccess, Creator, GrantState, NewAdminToken,
     NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind, TokenEffect, TokenId, TokenLabel,
-    TokenPurpose, TokenScope, TokenSecretDigest,
+    TokenPurpose, TokenScope, TokenSecretDigest, cli_client,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -43,7 +43,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let token = decode(value)?;
     let account = object::find(batch, &token.account)?;
     let has_account = account.is_some_and(|account| account.kind.is_account());
-    let is_valid = token.id == token_id(key)? && has_account;
+    // No account is stored for the built-in client.
+    let is_cli_login =
+        token.account == cli_client::ID && token.purpose == TokenPurpose::DeviceLogin;
+    let is_valid = token.id == token_id(key)? && (has_account || is_cli_login);
     let why = "a token belongs to no account, or is stored under another id";
     ensure_valid(is_valid, why)
 }

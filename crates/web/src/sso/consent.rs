@@ -24,8 +24,8 @@ pub(super) fn page(
     let values = [("app", app.registration.name.as_str())];
     let username = visitor.user.account.username();
     let mut section = PageSection::default().lead(language.format("consent-lead", &values));
-    for scope in pending.request.scopes.iter() {
-        section = section.item(scopes::describe(language, scope));
+    for text in scopes::describe_request(language, app, pending.request.scopes.iter()) {
+        section = section.item(text);
     }
     for api in apis {
         let name = &api.api.registration.name;

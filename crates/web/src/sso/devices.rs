@@ -153,11 +153,12 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             zone.format_in(language, device.token.created.time),
         );
     // The label of a device's token holds its scopes.
-    for scope in OauthScopeSet::parse(device.token.label.as_str())
+    let requested = OauthScopeSet::parse(device.token.label.as_str());
+    let shown = requested
         .iter()
-        .filter(|scope| *scope != OauthScope::Openid)
-    {
-        section = section.item(scopes::describe(language, scope));
+        .filter(|scope| *scope != OauthScope::Openid);
+    for text in scopes::describe_request(language, &device.app, shown) {
+        section = section.item(text);
     }
     if let Some(api) = &api {
         let name = &api.api.registration.name;

@@ -12,6 +12,7 @@ use crate::{
     apps::{
         access::{Applicant, Refusal},
         api::ApiAccess,
+        cli_client::require_client,
     },
     authentication::token::{AccountToken, TokenId, TokenSecretDigest, revocation_events},
     engine::{
@@ -169,7 +170,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 return reject(Rejection::TokenEnded { token });
             }
         }
-        let app = find_account(view, grant.app)?;
+        let app = require_client(view, grant.app)?;
         let user = Applicant::read(view, find_account(view, account)?, now)?;
         let method = view.token(&grant.session)?.map(|session| session.login);
         let required = RequiredAccess::new(view, &app, grant, api, method.unwrap_or_default())?;

@@ -8,6 +8,7 @@ use crate::{
         admin_api::find_api,
         api::ApiAccess,
         claim::changeable_subject,
+        cli_client::find_client,
         client::Flow,
     },
     authentication::{factor::LoginMethod, token::AccountToken},
@@ -93,7 +94,7 @@ pub fn check_grant<O: ObjectView>(
     if token.has_lost_provider(view, now)? {
         return Ok(Err(InvalidGrant::ProviderDisabled));
     }
-    let Some(app) = view.object(&grant.app)? else {
+    let Some(app) = find_client(view, &grant.app)? else {
         return Ok(Err(InvalidGrant::AppDeleted));
     };
     // An ended grant is checked only for a loss of access to the app itself, not to its API.

@@ -7,7 +7,10 @@
 use super::{AccountToken, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest};
 use crate::{
     accounts::last_login::login_event,
-    apps::admin_api,
+    apps::{
+        admin_api,
+        cli_client::{find_client, require_client},
+    },
     authentication::factor::LoginMethod,
     engine::{
         execute::{OperationExecution, RuleResult, find_account, reject},
@@ -61,7 +64,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let view = self.view;
         let now = self.stamp.time;
         let account = find_account(view, new.account)?;
-        let client = find_account(view, new.access.client)?;
+        let client = require_client(view, new.access.client)?;
         let login = match &new.access.origin {
             AccessOrigin::Grant(id) => view.token(id)?.map(|grant| grant.login),
             AccessOrigin::Credential(_) => None,
@@ -113,7 +116,7 @@ impl AccountToken {
         if self.epoch != objects.login_epoch()? {
             return Ok(true);
         }
-        let Some(client) = objects.object(&access.client)? else {
+        let Some(client) = find_client(objects, &access.client)? else {
             return Ok(true);
         };
         if !client.may_log_in(now) || !admin_api::is_called_by(&client) {

@@ -10,6 +10,7 @@ use quorid_directory::{
     Subject, TOKEN_FORMAT, WildcardTextPattern,
     access::{self, Admission, OpenTo, Refusal, STRONGEST_LOGIN, Target},
     app::uses_saml,
+    cli_client,
     client::{Flow, is_agent, needs_pkce, primary_id},
     token_lifetime_ms,
 };
@@ -350,7 +351,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
             address => address.to_owned(),
         },
         login_name: app.username().to_owned(),
-        is_agent: is_agent(&app),
+        is_agent: is_agent(&app) || app.id == cli_client::ID,
         account: Arc::clone(&app),
     }
 }

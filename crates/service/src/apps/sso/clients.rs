@@ -8,7 +8,7 @@ use quorid_directory::{
     ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, AccountToken, Assertion, AttributeValue,
     CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, ObjectSelector,
     ObjectView as _, Operation, PresentedToken, Revision, SearchKey, Time, TokenPurpose, Username,
-    is_app, is_oauth_client,
+    cli_client, is_app, is_oauth_client,
 };
 use quorid_oidc::{
     ClientAssertion, JwtVerificationKey, OauthClientCredentials, ProofKey, RegistrationRequest,
@@ -227,8 +227,11 @@ impl Sso<'_> {
     }
 }
 
-/// Finds a client by an alias, or else by its username, ignoring case.
+/// Finds the built-in client, or a client by an alias, or else by its username, ignoring case.
 fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
+    if client_id == cli_client::NAME {
+        return Ok(cli_client::find_client(view, &cli_client::ID)?.map(to_sso_app));
+    }
     if let Some(account) = view.holder_of(CLIENT_ALIAS, client_id)? {
         return Ok(to_client(account, client_id));
     }

@@ -6,7 +6,7 @@
 
 use quorid_directory::{
     LoginRequirement, ObjectId, ObjectView as _, Operation, Principal, Revision, StateView as _,
-    TokenSelector, has_confirmed_factor,
+    TokenSelector, cli_client::find_client, has_confirmed_factor,
 };
 
 use super::{Factors, sealed::SecondFactorStep};
@@ -20,7 +20,7 @@ impl Factors<'_> {
     /// enough, or unconfirmed factors would pass step-up authentication at every app.
     pub fn count_as_mfa(self, app: &SsoApp, user: &ObjectId) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
-        let Some(app) = view.object(&app.id)? else {
+        let Some(app) = find_client(&view, &app.id)? else {
             return Ok(false);
         };
         Ok(LoginRequirement::SecondFactor.is_set_by(&app) || self.are_confirmed(user)?)

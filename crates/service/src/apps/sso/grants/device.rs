@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use quorid_directory::{
     AccountToken, NewTokenSpec, OauthAppGrant, ObjectSelector, ObjectView as _, Operation,
     PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    TokenSecretDigest, client::Flow,
+    TokenSecretDigest, cli_client::find_client, client::Flow,
 };
 use quorid_oidc::{
     ApiRequest, ChosenApi, DeviceLoginUserCode, OauthScopeSet, SecretFromOauthClient,
@@ -176,7 +176,7 @@ impl Sso<'_> {
         let Some(token) = token.filter(|token| token.is_pending_login(now)) else {
             return Ok(None);
         };
-        let app = view.object(&token.account)?;
+        let app = find_client(&view, &token.account)?;
         Ok(app.map(|app| PendingDeviceLogin {
             app: to_sso_app(app),
             token,
