@@ -10,11 +10,12 @@ use axum::{
 };
 use http::{HeaderMap, HeaderValue};
 use quorid_frontend::{
-    Frontend,
+    Frontend, caller_of,
     envelope::{EnvelopeError, RequestEnvelope},
 };
 use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
+use quorid_service::Interface;
 use tonic::{Code, Status};
 
 use crate::limits::deadline_max;
@@ -91,6 +92,23 @@ pub(super) async fn wrap(
     } else {
         response.map(|body| hold_until_sent(body, permit))
     }
+}
+
+/// Denies a call that has no valid credentials, even if its method needs none.
+pub(super) async fn require_login(
+    State(frontend): State<Arc<Frontend>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let caller = caller_of(request.headers(), request.extensions(), Interface::Api);
+    let result = match caller {
+        Ok(caller) => frontend.service.permissions().require_login(caller).await,
+        Err(error) => Err(error),
+    };
+    if let Err(error) = result {
+        return status::to_status(error).into_http();
+    }
+    next.run(request).await
 }
 
 /// Returns the error of a gRPC call that failed before its first response message.

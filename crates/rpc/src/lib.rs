@@ -29,20 +29,39 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         )
     };
     let built = "the descriptors were made by the build";
-    let mut router = Routes::new(health::service(frontend))
+    let router = Routes::new(health::service(frontend))
         .add_service(reflection_builder().build_v1().expect(built))
         .add_service(reflection_builder().build_v1alpha().expect(built))
         .into_axum_router();
-    for service in API_SERVICES.iter() {
-        let methods = any(dispatch::dispatch).with_state(Arc::clone(frontend));
-        router = router.route(&format!("/{service}/{{*method}}"), methods);
-    }
-    router
+    with_api_services(router, frontend)
         .layer(middleware::from_fn_with_state(
             Arc::clone(frontend),
             call_middleware::wrap,
         ))
         .route_layer(middleware::from_fn(reject_other_protocols))
+}
+
+/// Creates the gRPC router of the HTTPS port, which has only the API's services. As in the JSON
+/// API, every call needs valid credentials, which are checked before its body is read.
+pub fn public_router(frontend: &Arc<Frontend>) -> axum::Router {
+    with_api_services(axum::Router::new(), frontend)
+        .route_layer(middleware::from_fn_with_state(
+            Arc::clone(frontend),
+            call_middleware::require_login,
+        ))
+        .route_layer(middleware::from_fn_with_state(
+            Arc::clone(frontend),
+            call_middleware::wrap,
+        ))
+        .route_layer(middleware::from_fn(reject_other_protocols))
+}
+
+fn with_api_services(mut router: axum::Router, frontend: &Arc<Frontend>) -> axum::Router {
+    for service in API_SERVICES.iter() {
+        let methods = any(dispatch::dispatch).with_state(Arc::clone(frontend));
+        router = router.route(&format!("/{service}/{{*method}}"), methods);
+    }
+    router
 }
 
 /// Whether a request has a content type of gRPC.

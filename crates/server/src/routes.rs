@@ -48,8 +48,13 @@ pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
         .merge(fail_fast::wrap(web.router(), frontend))
 }
 
-/// Creates the routes of the HTTPS and proxy ports: those of the client port, without gRPC and
-/// metrics.
+/// Creates the routes of the HTTPS port: those of the proxy port, and gRPC for authenticated clients,
+/// which `quorid login` needs.
+pub(crate) fn https_router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
+    public_router(frontend, web).merge(quorid_rpc::public_router(frontend))
+}
+
+/// Creates the routes of the proxy port: those of the client port, without gRPC and metrics.
 pub(crate) fn public_router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter().filter(|(path, _)| *path != "/metrics");
     probe_router(probes, web)

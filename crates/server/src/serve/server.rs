@@ -335,7 +335,7 @@ impl RunningServer {
             },
             tls: tls.server_config_browsers(),
             replicated: tls.replicated(),
-            router: routes::public_router(&frontend, &web),
+            router: routes::https_router(&frontend, &web),
             settings: config.acme.clone(),
             client_port: client_port.port(),
             data_dir: config.data_dir.clone(),
