@@ -5,6 +5,8 @@ pub(crate) mod invitations;
 
 use std::fmt;
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use http::HeaderValue;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
@@ -108,13 +110,42 @@ impl fmt::Debug for Password {
     }
 }
 
-/// Username and password with which a client authenticates as an account.
+/// Username and password, or a [bearer token](Self::bearer), with which a client authenticates as
+/// an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credentials {
-    /// Username of the account.
+    /// Username of the account. Empty for a bearer token.
     pub login_name: String,
     /// Password of the account, or one of its tokens.
     pub password: Password,
+}
+
+impl Credentials {
+    /// Creates credentials from an API token or an admin access token, which need no username.
+    pub fn bearer(token: impl Into<Password>) -> Self {
+        Self {
+            login_name: String::new(),
+            password: token.into(),
+        }
+    }
+
+    /// Returns the value of the header `Authorization`, for example for the JSON API. It is marked
+    /// as sensitive, so that it is not logged.
+    pub fn to_header(&self) -> HeaderValue {
+        let secret = self.password.reveal();
+        // Other text cannot be a token. It is encoded like a password, and the server rejects it.
+        let is_token =
+            self.login_name.is_empty() && secret.bytes().all(|byte| byte.is_ascii_graphic());
+        let value = if is_token {
+            format!("Bearer {secret}")
+        } else {
+            let pair = format!("{}:{secret}", self.login_name);
+            format!("Basic {}", BASE64_STANDARD.encode(pair))
+        };
+        let mut value = HeaderValue::from_str(&value).expect("the text is printable ASCII");
+        value.set_sensitive(true);
+        value
+    }
 }
 
 /// An account to create. The server assigns its id.

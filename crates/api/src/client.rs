@@ -14,9 +14,7 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use futures_util::{Stream, stream};
-use http::HeaderValue;
 use prost_types::FieldMask;
 use tokio::{task::AbortHandle, time::Instant};
 use tonic::Code;
@@ -109,7 +107,7 @@ impl Client {
             connector: config.connector.unwrap_or_else(|| Arc::new(TcpConnector)),
             tls: config.tls,
             refuse_if_not_leader: !config.any_server,
-            authorization: config.credentials.as_ref().map(authorization),
+            authorization: config.credentials.as_ref().map(Credentials::to_header),
             connect_timeout: config.connect_timeout,
             keep_alive_interval: config.keep_alive_interval,
             keep_alive_timeout: config.keep_alive_timeout,
@@ -664,19 +662,6 @@ impl Drop for ApiClientInner {
             watch.abort();
         }
     }
-}
-
-/// Value of the header `authorization`, marked as sensitive so that it is not logged.
-fn authorization(credentials: &Credentials) -> HeaderValue {
-    let pair = format!(
-        "{}:{}",
-        credentials.login_name,
-        credentials.password.reveal()
-    );
-    let value = format!("Basic {}", BASE64_STANDARD.encode(pair));
-    let mut value = HeaderValue::from_str(&value).expect("base64 is fit for a header");
-    value.set_sensitive(true);
-    value
 }
 
 /// Builds the request that creates an account.

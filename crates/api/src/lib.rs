@@ -8,6 +8,9 @@
 //! Structs generated from protobuf ([`proto`] and its re-exports) gain fields in new versions. End
 //! their literals with `..Default::default()` and their patterns with `..`.
 //!
+//! The example uses an admin certificate. For a token at a cluster's public URL, see
+//! [`Credentials::bearer`] and [`tls::system`].
+//!
 //! ```no_run
 //! use std::path::PathBuf;
 //!

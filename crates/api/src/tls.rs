@@ -2,9 +2,15 @@
 
 mod fingerprint;
 
-use std::{fmt, io, path::PathBuf, sync::Arc};
+use std::{
+    fmt, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use rustls::{AlertDescription, CertificateError, ClientConfig, crypto::CryptoProvider};
+use rustls::{
+    AlertDescription, CertificateError, ClientConfig, RootCertStore, crypto::CryptoProvider,
+};
 
 use crate::{
     Endpoint,
@@ -44,6 +50,11 @@ impl ClientTls {
         Self {
             config: Arc::new(config),
         }
+    }
+
+    /// Returns a copy of the `rustls` configuration, for other connections to the same servers.
+    pub fn to_config(&self) -> ClientConfig {
+        ClientConfig::clone(&self.config)
     }
 }
 
@@ -142,6 +153,23 @@ pub fn load(files: &ClientTlsFiles) -> Result<ClientTls, TlsError> {
                 .map_err(|error| PemError::new("the private key", key, error))?
         }
     };
+    Ok(ClientTls::from_config(config))
+}
+
+/// Creates a TLS configuration for a cluster's public URL. It trusts the CAs of the system, and
+/// those in the file `ca`. Set [`any_server`](crate::ClientConfig::any_server) with it, because
+/// the servers' own addresses have certificates from the cluster's CA.
+pub fn system(ca: Option<&Path>) -> Result<ClientTls, TlsError> {
+    let mut roots = match ca {
+        Some(file) => pem::trusted(file)?,
+        None => RootCertStore::empty(),
+    };
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    let config = ClientConfig::builder_with_provider(Arc::new(provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports TLS 1.2 and 1.3")
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     Ok(ClientTls::from_config(config))
 }
 
