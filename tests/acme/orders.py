@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import socket
+import subprocess
 import time
 from pathlib import Path
 
@@ -37,10 +38,24 @@ def install() -> None:
         assert server.certificate(ca.root, port=636) == first
         logins = [server.binds(ca.root, DOMAIN), server.binds(server.ca_file, server.host)]
         expect(f"{server.name}: LDAPS has the public certificate with SNI, and its own without", logins, [True, True])
+    check_grpc(cluster, ca)
     network.dns[DOMAIN] = cluster.follower().host
     cluster.admin.run("acme", "set", *ca.new_account())
     cluster.certificate(ca, other_than=first)
     expect("a follower answers the challenge", ca.challenges(), ["tls-alpn-01"])
+
+
+def check_grpc(cluster: Cluster, ca: AcmeCa) -> None:
+    """Port 443 serves the commands of authenticated clients only."""
+    token = cluster.admin.run("token", "create", "ana").strip()
+    bare = {"QUORID_SERVERS": f"{DOMAIN}:443", "QUORID_ANY_SERVER": "true", "QUORID_CA": str(ca.root)}
+    # `cluster leader` needs no credentials on the client port.
+    command = [str(cluster.admin.program), "cluster", "leader"]
+    codes = [
+        subprocess.run(command, env=bare | more, capture_output=True, check=False).returncode
+        for more in ({"QUORID_TOKEN": token}, {"QUORID_TOKEN": "wrong"}, {})
+    ]
+    expect("gRPC on port 443 needs valid credentials", codes, [0, 4, 4])
 
 
 def terms() -> None:

@@ -23,6 +23,7 @@ from relying_party import RelyingParty
 
 from testkit import AuthenticatorApp, Cluster, Processes
 from testkit.chromium import LAPTOP, SECURITY_KEY, VirtualAuthenticator, launch_chromium, without_suggestions
+from testkit.laptop import Laptop, exit_code
 
 PASSWORD, expect, report = console.PASSWORD, console.expect, console.report
 
@@ -350,6 +351,27 @@ def check_app_that_needs_a_factor(site):
     report("an app that needs a second factor leads through the enrolment and back, with and without scripts")
 
 
+def check_command_line(site):
+    uma = site.new_person("uma")
+    app, _ = uma.add_app()
+    site.cluster.run("group", "create", "cli-admins", "--set", "role=operator", "--member", "uma")
+    laptop = Laptop(site.cluster)
+    login, url = laptop.begin_login()
+    browser = site.browser()
+    browser.page.goto(url)
+    browser.enter_password("uma")
+    browser.enter_code(app.next_code())
+    browser.shows("Admin access from a command line")
+    site.check_page(browser, "consent-cli")
+    browser.page.get_by_role("button", name="Allow", exact=True).click()
+    browser.page.get_by_text("return to your terminal").wait_for()
+    expect(exit_code(login) == 0, login.tail())
+    laptop.run("group", "create", "from-laptop")
+    site.cluster.run("user", "disable", "uma")
+    expect(laptop.attempt("group", "list").returncode == 4, "a disabled admin is still logged in")
+    report("`quorid login` and a browser with MFA lead to an admin command, until the admin is disabled")
+
+
 def check_reset(site):
     ivo = site.new_person("ivo")
     ivo.add_app()
@@ -449,6 +471,7 @@ CHECKS = [
     lambda site: check_authenticator_app(site, scripts=False),
     lambda site: check_authenticator_app(site, scripts=True),
     check_app_that_needs_a_factor,
+    check_command_line,
     check_reset,
     check_failover,
 ]

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from cli_login import check_command_line
 from oauth_site import PASSWORD, Response, Site, start_site
 from workload_issuer import MAIN_BRANCH, WorkloadIssuer
 
@@ -40,6 +41,7 @@ def main() -> None:
         check_revocations(api)
         check_workloads(api)
         check_created_secrets(api)
+        check_command_line(site)
 
 
 def check_scopes(api: AdminApi) -> None:

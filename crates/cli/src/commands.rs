@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod acme;
 pub(crate) mod admin;
+pub(crate) mod api;
 pub(crate) mod app;
 pub(crate) mod apply;
 pub(crate) mod backup;
@@ -24,6 +25,7 @@ pub(crate) mod init;
 pub(crate) mod invitation;
 pub(crate) mod join;
 pub(crate) mod keepalived;
+pub(crate) mod login;
 pub(crate) mod logins;
 pub(crate) mod man_pages;
 pub(crate) mod mfa;
@@ -41,6 +43,7 @@ pub(crate) mod source;
 pub(crate) mod sso;
 pub(crate) mod token;
 pub(crate) mod user;
+pub(crate) mod whoami;
 
 use std::process::ExitCode;
 
@@ -160,6 +163,18 @@ pub(crate) enum CliCommand {
     /// Joins a cluster as a server or an admin, by invitation
     #[command(after_help = join::EXAMPLES)]
     Join(Box<OfflineCommandArgs<join::JoinClusterArgs>>),
+    /// Logs in to a cluster with a browser, or as a CI job
+    #[command(after_help = login::LOGIN_EXAMPLES)]
+    Login(ClientArgs<login::LoginArgs>),
+    /// Revokes and deletes the stored login
+    #[command(after_help = login::LOGOUT_EXAMPLES)]
+    Logout(ClientArgs<NoArgs>),
+    /// Shows the account that commands run as
+    #[command(after_help = whoami::EXAMPLES)]
+    Whoami(ClientArgs<NoArgs>),
+    /// Makes any call of the JSON API
+    #[command(after_help = api::EXAMPLES)]
+    Api(ClientArgs<api::ApiArgs>),
     /// Manages the cluster's servers and settings
     #[command(subcommand)]
     Cluster(cluster::ClusterCliCommand),
@@ -275,6 +290,10 @@ impl CliCommand {
             Self::Email(command) => command.run(outer),
             Self::Init(command) => offline(&outer, *command, init::run),
             Self::Join(command) => offline(&outer, *command, join::run),
+            Self::Login(command) => login::login(outer, command),
+            Self::Logout(command) => login::logout(outer, command),
+            Self::Whoami(command) => client(outer, command, whoami::run),
+            Self::Api(command) => client(outer, command, api::run),
             Self::Check(command) => offline(&outer, command, check::run),
             Self::Recover(command) => offline(&outer, command, recover::run),
             Self::Salvage(command) => client(outer, command, salvage::run),

@@ -6,7 +6,7 @@ use clap::Command;
 
 /// Headings in the output of `quorid --help`, each with the names of the commands below it.
 pub(crate) const PARTS: &[(&str, &str)] = &[
-    ("Getting started", "init join demo"),
+    ("Getting started", "init join demo login logout whoami"),
     (
         "Users",
         "user get check-password password-link invitation ssh-keys",
@@ -24,7 +24,10 @@ pub(crate) const PARTS: &[(&str, &str)] = &[
         "Import, export and backup",
         "import source export apply migrate backup",
     ),
-    ("The cluster", "doctor cluster admin email acme cert bench"),
+    (
+        "The cluster",
+        "doctor cluster admin email acme cert api bench",
+    ),
     (
         "The server on this host",
         "serve health keepalived platform check recover salvage",

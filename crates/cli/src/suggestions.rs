@@ -17,8 +17,8 @@ remove rm del deluser userdel = quorid user delete {}
 rename mv = quorid user modify {} NEW_NAME
 edit change update set usermod = quorid user modify {} --set email={}@example.org
 passwd password new-password reset-password = quorid user modify {} --new-password
-login auth authenticate = quorid check-password {}
-login whoami su = quorid user show {} --user {}
+auth authenticate signin su = quorid login URL
+auth authenticate = quorid check-password {}
 lock suspend = quorid user disable {}
 unsuspend = quorid user enable {}
 unlock = quorid user modify {} --clear locked_until

@@ -42,6 +42,7 @@ pub struct Client {
     tls: Option<Arc<ClientConfig>>,
     proxy: Option<Arc<Proxy>>,
     timeout: Duration,
+    body_bytes_max: usize,
     /// The `host:port` that replaces the one in each URL.
     target: Option<Arc<str>>,
 }
@@ -67,6 +68,7 @@ pub struct Response {
     body: Incoming,
     started: Instant,
     timeout: Duration,
+    bytes_max: usize,
     connection: Connection,
 }
 
@@ -112,6 +114,7 @@ impl Client {
             tls,
             proxy: None,
             timeout: TIMEOUT,
+            body_bytes_max: BODY_BYTES_MAX,
             target: None,
         }
     }
@@ -154,6 +157,15 @@ impl Client {
     #[must_use]
     pub fn with_timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
+    }
+
+    /// Accepts responses of any size. Only for commands, whose user has chosen the server.
+    #[must_use]
+    pub fn without_body_limit(self) -> Self {
+        Self {
+            body_bytes_max: usize::MAX,
+            ..self
+        }
     }
 
     /// Returns a session for many requests to one server.
@@ -218,6 +230,7 @@ impl Client {
             body,
             started,
             timeout,
+            bytes_max: self.body_bytes_max,
             connection,
         };
         Ok((head, response))
@@ -293,7 +306,7 @@ impl Response {
                 return Ok(bytes);
             };
             bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
-            if bytes.len() > BODY_BYTES_MAX {
+            if bytes.len() > self.bytes_max {
                 return Err(Error::TooLarge);
             }
         }

@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Client, ClientConfig, Credentials, Draft, Obstacle, OnDelay, Read,
+    AccountName, Client, ClientConfig, Credentials, Draft, Obstacle, OnDelay, Read,
     tls::{self, ClientTls, ClientTlsFiles},
 };
 use quorid_directory::PresentedToken;
@@ -22,7 +22,8 @@ use serde_json::json;
 
 use crate::shared::{
     cluster_cache::{self, ClusterCache},
-    errors::{CommandFailure, CommandResult, hints},
+    errors::{Cause, CommandFailure, CommandResult, hints},
+    login::{self, Login},
     password,
     settings::{ClientSettings, LoginPassword, dir_of},
     terminal::{CliOutputWriter, escape},
@@ -34,8 +35,11 @@ pub(crate) struct Context {
     /// The changes of a dry run, whose effects on access are printed after it.
     pub(crate) draft: Draft,
     pub(crate) out: CliOutputWriter,
-    /// File with the certificates of the cluster's CAs.
+    /// File with the certificates of the cluster's CAs. Empty if none is configured.
     pub(crate) ca: PathBuf,
+    pub(crate) tls: ClientTls,
+    /// The stored login, if the client uses it.
+    pub(crate) login: Option<Login>,
     config: ClientConfig,
     cache: ClusterCache,
     /// Whether the client authenticates, by an admin's certificate or as an account.
@@ -58,8 +62,17 @@ impl Context {
         let Some(credentials) = &self.config.credentials else {
             return Ok(None);
         };
-        let Some(token) = PresentedToken::parse(credentials.password.reveal()) else {
-            return Ok(Some(stored_username(&credentials.login_name)));
+        let secret = credentials.password.reveal();
+        if credentials.login_name.is_empty()
+            && let Some(subject) = login::claim(secret, "sub")
+        {
+            let name = AccountName::meant_by(&subject);
+            let account = self.client.get_account(&name, Read::Linearizable).await?;
+            return Ok(Some(account.login_name));
+        }
+        let Some(token) = PresentedToken::parse(secret) else {
+            let name = &credentials.login_name;
+            return Ok((!name.is_empty()).then(|| stored_username(name)));
         };
         // The password is a token, so look up the account that owns it.
         let tokens = self.client.tokens(None, Read::Linearizable);
@@ -72,17 +85,35 @@ impl Context {
     /// Reads the certificate files, asks for a password if one is needed, and creates the client.
     /// Does not connect to the cluster yet.
     pub(crate) fn open(settings: &ClientSettings) -> CommandResult<Self> {
+        let login = match Login::path(settings) {
+            Some(path) if settings.prefers_login => Login::load(&path)?,
+            Some(_) | None => None,
+        };
+        Self::with_login(settings, login)
+    }
+
+    /// Like [`open`](Self::open). A `login` replaces the servers and credentials of `settings`.
+    pub(crate) fn with_login(
+        settings: &ClientSettings,
+        login: Option<Login>,
+    ) -> CommandResult<Self> {
+        let settings = &match &login {
+            Some(login) => login.apply_to(settings)?,
+            None => settings.clone(),
+        };
         if settings.servers.is_empty() {
             let why = "no server configured";
             let failure = missing_setting(settings, why, "servers", "127.0.0.1:7400");
             // Without a CA either, nothing is configured yet, so also explain how to get started.
             return Err(match settings.ca {
-                Some(_) => failure,
+                Some(_) => failure.hint("quorid login URL"),
                 None => failure.hint(hints::BEGIN),
             });
         }
-        let tls = load_tls(settings)?;
-        // `load_tls` has checked that a CA file is configured and readable.
+        let tls = match &login {
+            Some(login) => tls::system(login.ca.as_deref())?,
+            None => load_tls(settings)?,
+        };
         let ca = settings.ca.clone().unwrap_or_default();
         let ca_pem = fs::read(&ca).unwrap_or_default();
         let cache_dir = cluster_cache::cache_dir(&|name| env::var_os(name));
@@ -93,7 +124,7 @@ impl Context {
         } else {
             cache.merged_with(&settings.servers)
         };
-        let mut config = ClientConfig::new(servers).with_tls(tls);
+        let mut config = ClientConfig::new(servers).with_tls(tls.clone());
         config.any_server = settings.any_server;
         if let Some(timeout) = settings.timeout {
             config.deadline = timeout;
@@ -109,12 +140,44 @@ impl Context {
             client: Client::new(config.clone())?,
             out,
             ca,
+            tls,
+            login,
             config,
             cache,
-            is_authenticated: settings.cert.is_some() || settings.user.is_some(),
+            is_authenticated: settings.cert.is_some()
+                || settings.user.is_some()
+                || settings.token.is_some(),
             timeout: settings.timeout,
             draft: Draft::default(),
         })
+    }
+
+    pub(crate) fn credentials(&self) -> Option<&Credentials> {
+        self.config.credentials.as_ref()
+    }
+
+    /// The URLs at which the JSON API can be reached, without a path.
+    pub(crate) fn urls(&self) -> Vec<String> {
+        if let Some(login) = &self.login {
+            return vec![login.url.clone()];
+        }
+        let servers = self.config.servers.iter();
+        servers.map(|server| format!("https://{server}")).collect()
+    }
+
+    /// Replaces the hints of a failure that suggests that a login's public URL has no gRPC.
+    pub(crate) fn explain(&self, mut failure: CommandFailure) -> CommandFailure {
+        if let Some(login) = &self.login
+            && login.servers.is_empty()
+            && matches!(
+                failure.cause,
+                Cause::Code(_) | Cause::Tls | Cause::Unreachable
+            )
+        {
+            failure.hints.retain(|hint| hint == hints::LOOK);
+            return failure.hint(hints::without_grpc(&login.url));
+        }
+        failure
     }
 
     /// Returns the API client with which a command makes changes. With `--dry-run`, this client
@@ -239,6 +302,9 @@ fn delay_reporter(out: CliOutputWriter, deadline: Duration) -> OnDelay {
 
 fn load_tls(settings: &ClientSettings) -> CommandResult<ClientTls> {
     let Some(ca) = settings.ca.clone() else {
+        if settings.token.is_some() {
+            return Ok(tls::system(None)?);
+        }
         let why = "no CA certificate configured";
         return Err(missing_setting(settings, why, "ca", "certs/ca.crt"));
     };
@@ -251,7 +317,7 @@ fn load_tls(settings: &ClientSettings) -> CommandResult<ClientTls> {
 
 fn credentials(settings: &ClientSettings) -> CommandResult<Option<Credentials>> {
     let Some(username) = settings.user.clone() else {
-        return Ok(None);
+        return Ok(settings.token.clone().map(Credentials::bearer));
     };
     let password = match &settings.user_password {
         LoginPassword::Known(password) => password.clone(),

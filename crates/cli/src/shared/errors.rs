@@ -2,6 +2,7 @@
 
 mod cause;
 pub(crate) mod hints;
+mod problem;
 
 use std::{collections::BTreeMap, fmt, io};
 
@@ -141,6 +142,11 @@ impl CommandFailure {
         Self::new(CliExitCode::NotFound, cause, message)
     }
 
+    /// A failure because credentials are missing or were denied.
+    pub(crate) fn denied(reason: Reason, message: impl Into<String>) -> Self {
+        Self::new(CliExitCode::NotAllowed, reason, message)
+    }
+
     /// A temporary failure: the cluster cannot execute the request at the moment.
     pub(crate) fn unavailable(cause: impl Into<Cause>, message: impl Into<String>) -> Self {
         Self::new(CliExitCode::Unavailable, cause, message)
@@ -178,6 +184,12 @@ impl CommandFailure {
     /// Adds any number of hints, for example an optional one.
     pub(crate) fn hints(self, hints: impl IntoIterator<Item = impl Into<String>>) -> Self {
         hints.into_iter().fold(self, Self::hint)
+    }
+
+    /// Records that the change may have been made.
+    pub(crate) fn with_unknown_outcome(mut self) -> Self {
+        self.outcome_unknown = true;
+        self.hint(hints::LOOK)
     }
 
     /// Whether the failure affects only the object of one request, so that an import can continue.
@@ -305,9 +317,8 @@ impl From<Unavailable> for CommandFailure {
     fn from(unavailable: Unavailable) -> Self {
         let cause = Cause::of_unavailable(&unavailable);
         let mut failure = Self::unavailable(cause, unavailable.to_string());
-        failure.outcome_unknown = unavailable.outcome_unknown;
-        if failure.outcome_unknown {
-            failure = failure.hint(hints::LOOK);
+        if unavailable.outcome_unknown {
+            failure = failure.with_unknown_outcome();
         }
         failure = failure.hints(hints::of_unavailable(unavailable.obstacle).iter().copied());
         let tries = unavailable.tries.iter();

@@ -63,6 +63,31 @@ pub(crate) fn client<A: Args + 'static>(
 type BoxedCommand = Box<dyn FnOnce(&Context) -> LocalBoxFuture<'_, CommandResult>>;
 
 fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
+    with_settings(options, async move |settings| {
+        let context = Context::open(settings)?;
+        let work = async {
+            let result = command(&context).await;
+            context.show_effects().await;
+            result
+        };
+        let result = tokio::select! {
+            // The command is polled before the Ctrl-C handler, because it may handle an
+            // interruption itself.
+            biased;
+            result = work => result,
+            () = interrupted() => Err(CommandFailure::interrupted()),
+        };
+        let result = result.map_err(|failure| context.explain(failure));
+        context.close();
+        result
+    })
+}
+
+/// Reads the client's settings, and runs a command that opens its own connections.
+pub(crate) fn with_settings(
+    options: ConnectionOptions,
+    run: impl AsyncFnOnce(&ClientSettings) -> CommandResult,
+) -> ExitCode {
     let environment = |name: &str| env::var_os(name);
     // Errors in the settings need an output format before the settings are known.
     let early_out = CliOutputWriter {
@@ -81,23 +106,7 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
         Ok(runtime) => runtime,
         Err(failure) => return exit_code(out, Err(failure)),
     };
-    let result = runtime.block_on(async {
-        let context = Context::open(&settings)?;
-        let work = async {
-            let result = command(&context).await;
-            context.show_effects().await;
-            result
-        };
-        let result = tokio::select! {
-            // The command is polled before the Ctrl-C handler, because it may handle an
-            // interruption itself.
-            biased;
-            result = work => result,
-            () = interrupted() => Err(CommandFailure::interrupted()),
-        };
-        context.close();
-        result
-    });
+    let result = runtime.block_on(run(&settings));
     // Stop the async runtime without waiting for tasks whose results are no longer needed.
     runtime.shutdown_background();
     exit_code(out, result)

@@ -33,6 +33,10 @@ pub(crate) struct ClientSettings {
     pub(crate) key: Option<PathBuf>,
     pub(crate) user: Option<String>,
     pub(crate) user_password: LoginPassword,
+    /// API token or admin access token. If it is set, `user` and `cert` are not.
+    pub(crate) token: Option<Password>,
+    /// Whether a stored login applies: no option or variable sets servers or credentials.
+    pub(crate) prefers_login: bool,
     pub(crate) timeout: Option<Duration>,
     pub(crate) format: CliOutputFormat,
     pub(crate) color: ColorMode,
@@ -137,6 +141,16 @@ impl ClientSettings {
         } else {
             LoginPassword::Ask
         };
+        let credentials_origin = user_origin.max(cert_origin);
+        let token = if credentials_origin == Some(Origin::CommandLine) {
+            None
+        } else {
+            env.text("QUORID_TOKEN")?
+        };
+        let prefers_login = token.is_none()
+            && credentials_origin < Some(Origin::Environment)
+            && options.servers.is_empty()
+            && env.get("QUORID_SERVERS").is_none();
         let display = options.display;
         let mut settings = Self {
             servers: servers(options.servers, file.servers, env)?,
@@ -147,6 +161,8 @@ impl ClientSettings {
             key: options.key.or(find_path("QUORID_KEY", file.key)),
             user: options.user.or(env.text("QUORID_USER")?).or(file.user),
             user_password,
+            token: token.map(|token| Password::from(token.trim())),
+            prefers_login,
             timeout,
             format: env.choose(display.output, "QUORID_OUTPUT", file.output)?,
             color: env.choose(display.color, "QUORID_COLOR", file.color)?,
@@ -162,6 +178,13 @@ impl ClientSettings {
             } else if cert_origin > user_origin {
                 settings.user = None;
             }
+        }
+        if settings.token.is_some() {
+            settings.user = None;
+            settings.cert = None;
+            settings.key = None;
+            // The system's CAs verify only the public URL, not the addresses of the other servers.
+            settings.any_server |= settings.ca.is_none();
         }
         Ok(settings)
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 const TABLE: &str = include_str!("coverage.txt");
 
 /// Reasons why an action has no JSON route.
-const EXCEPTIONS: [&str; 7] = [
+const EXCEPTIONS: [&str; 8] = [
     // It works on the files or processes of the host on which it runs.
     "host",
     // It needs the CA key or the backup key, which a server must not have in the clear.
@@ -22,6 +22,8 @@ const EXCEPTIONS: [&str; 7] = [
     "help",
     // It is a client that measures the API.
     "benchmark",
+    // It calls whichever route the user names.
+    "any-route",
 ];
 
 #[derive(Debug, PartialEq, Eq)]

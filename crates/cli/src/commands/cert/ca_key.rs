@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorid_api::{pem, proto::SealedCaKey};
+use quorid_api::{Reason, pem, proto::SealedCaKey};
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_net::certs::{CertPaths, CertificateAuthority};
 use quorid_server::backup::{BackupDecryptionKeys, seal};
@@ -41,6 +41,10 @@ impl CaKeyOptions {
         &self,
         context: &Context,
     ) -> CommandResult<CertificateAuthority> {
+        if context.ca.as_os_str().is_empty() {
+            let why = "this command needs the cluster's CA certificate";
+            return Err(CommandFailure::usage(why).hint("--ca ca.crt"));
+        }
         let ca = self.authority(context).await?;
         if !file_contains_ca(&context.ca, &ca)? {
             let why = format!(
@@ -81,11 +85,18 @@ pub(crate) fn recover<'a>(
     keys: &BackupDecryptionOptions,
     trusted_file: &Path,
 ) -> CommandResult<CertificateAuthority> {
+    let sealed: Vec<_> = sealed.collect();
+    // Servers send a read-only token the list of copies without their content.
+    if sealed.iter().any(|ciphertext| ciphertext.is_empty()) {
+        let why = "a read-only token cannot get the cluster's copy of the CA key";
+        return Err(CommandFailure::denied(Reason::OutOfScope, why)
+            .hint("quorid login URL, or a token from quorid token create --scope write"));
+    }
     let keys = keys.keys_or_ask()?.ok_or_else(|| {
         CommandFailure::usage("this command needs the backup key to decrypt the CA key")
             .hint("--identity FILE")
     })?;
-    let ca = open(sealed, &keys)?.ok_or_else(|| {
+    let ca = open(sealed.into_iter(), &keys)?.ok_or_else(|| {
         CommandFailure::input("this backup key does not decrypt the CA key").hint(
             "the cluster's current backup key, or the previous one if the key was changed in the console",
         )

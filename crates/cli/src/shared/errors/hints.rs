@@ -13,8 +13,8 @@ pub(crate) const STALE: &str =
 pub(crate) const LOOK: &str = "check whether the change was made before you rerun the command";
 const ADDRESS: &str = "host:port, such as 127.0.0.1:7400";
 /// Hint for users who have not configured a connection to a cluster yet.
-pub(crate) const BEGIN: &str = "quorid init to create a cluster, quorid join to become an admin of one, or quorid \
-    demo to try one; if root ran init or join, run this command as root";
+pub(crate) const BEGIN: &str = "quorid login URL to use a cluster, quorid init to create one, quorid join if you \
+    have an invitation, or quorid demo to try one; if root ran init or join, run this command as root";
 /// Hint for a server or a health check that was started without a configuration file.
 pub(crate) const SERVER_CONFIG: &str =
     "--config /etc/quorid/quorid.toml, which quorid init and quorid join write";
@@ -32,7 +32,9 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::PasswordNeeded => {
             "--password to be prompted for the password, or --password-stdin or --password-file"
         }
-        Reason::LoginNeeded => "again with --user USERNAME, or with an admin's --cert and --key",
+        Reason::LoginNeeded => {
+            "quorid login URL, or again with --user USERNAME, or with an admin's --cert and --key"
+        }
         Reason::OperatorNeeded => {
             "again with an admin's --cert and --key (`quorid cert admin` creates them)"
         }
@@ -62,14 +64,15 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             &format!("--without-secret, to back up everything else now; then {ADVICE}")
         }
         Reason::TokenNotFound => "quorid token list",
-        Reason::WrongToken => "quorid token create, for a new token",
+        Reason::WrongToken => {
+            "quorid login URL to log in again, or quorid token create for a new token"
+        }
         Reason::SecondFactorNeeded => {
-            "again with a token that was created in the web console after an MFA login, or by an admin's \
-             `quorid token create`; or with an admin's --cert and --key; users manage their own MFA methods in the \
-             web console"
+            "quorid login URL, which asks for MFA in a browser; or QUORID_TOKEN, with a token from the web console or \
+             from an admin's `quorid token create`; users manage their own MFA methods in the web console"
         }
         Reason::OutOfScope if detail("scope").is_some() => {
-            "quorid token create --scope write, for a token that allows changes"
+            "quorid token create --scope write, for a token that allows changes, or quorid login URL without --read-only"
         }
         Reason::InsufficientStorage => {
             "quorid cluster status to check disk usage, then free up space or enlarge the disks. \
@@ -137,6 +140,14 @@ pub(crate) fn of_address(given: &str) -> String {
         .into_iter()
         .find(|address| address.parse::<Endpoint>().is_ok())
         .unwrap_or_else(|| ADDRESS.to_owned())
+}
+
+/// Hint for a login whose public URL does not seem to serve gRPC.
+pub(crate) fn without_grpc(url: &str) -> String {
+    format!(
+        "if {url} is a reverse proxy, it does not forward gRPC, which all commands except quorid api \
+         need; add a server's client port: quorid login {url} --servers HOST:7400 --ca ca.crt"
+    )
 }
 
 pub(crate) fn of_tls(error: &TlsError) -> &'static str {

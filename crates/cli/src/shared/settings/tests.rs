@@ -34,6 +34,36 @@ impl CliSettingsTestFixture {
 }
 
 #[test]
+fn a_token_overrides_all_credentials_except_flags() {
+    let mut given = CliSettingsTestFixture::config("user = 'file'")
+        .env("QUORID_CERT", "admin.crt")
+        .env("QUORID_TOKEN", "token\n");
+    let settings = given.resolve().unwrap();
+    assert_eq!(settings.token, Some(Password::from("token")));
+    assert_eq!((settings.user, settings.cert), (None, None));
+
+    given.options.user = Some("flag".to_owned());
+    let settings = given.resolve().unwrap();
+    assert_eq!(settings.token, None);
+    assert_eq!(settings.user.as_deref(), Some("flag"));
+}
+
+#[test]
+fn a_login_overrides_only_the_file() {
+    let file = || CliSettingsTestFixture::config("servers = ['file:1']\ncert = 'admin.crt'");
+    assert!(file().resolve().unwrap().prefers_login);
+    for name in [
+        "QUORID_SERVERS",
+        "QUORID_CERT",
+        "QUORID_USER",
+        "QUORID_TOKEN",
+    ] {
+        let settings = file().env(name, "other:1").resolve().unwrap();
+        assert!(!settings.prefers_login, "{name}");
+    }
+}
+
+#[test]
 fn flags_override_the_environment_which_overrides_the_file() {
     let mut given = CliSettingsTestFixture::config(
         "servers = ['file:1']\nany_server = true\nuser = 'file'\noutput = 'json'\ntimeout = '3s'\ncolor = 'never'",
