@@ -462,6 +462,8 @@ def bad_bodies(site: Site) -> None:
         ("a lone surrogate", "/users", start + rb', "email": "\ud800"}', 400, "email"),
         ("a huge number", "/users", start + b', "attributes": {"title": 1e999}}', 400, "attributes"),
         ("a duplicate key", "/users", start + b', "username": "other"}', 400, "username"),
+        ("a nested duplicate", "/users", start + rb', "attributes": {"a": 1, "\u0061": 2}}', 400, "attributes.a"),
+        ("a duplicate in a list", "/users", start + b', "groups": [{"a": 1}, {"a": 1, "a": 2}]}', 400, "groups.1.a"),
         ("no body", "/users", b"", 400, "username"),
         ("a missing field", "/users", without(user, "full_name"), 400, "full_name"),
         ("a misspelled key", "/users", without(user, "password") | {"pasword": SECRET}, 400, "pasword"),

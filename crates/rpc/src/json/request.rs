@@ -2,13 +2,14 @@
 //!
 //! Each part is encoded by itself. Protobuf merges a nested message that occurs more than once.
 
-use std::fmt;
+use std::{collections::HashSet, fmt};
 
 use http::{HeaderMap, Method, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use prost::Message as _;
 use prost_types::FieldMask;
 use quorid_admin::json::{
+    Invalid,
     reader::{Reader, put_bytes, put_number},
     shape::Count,
 };
@@ -181,15 +182,40 @@ fn parse_body(headers: &HeaderMap, body: &[u8]) -> Result<Map<String, Value>, Pr
         Problem::invalid("body", &why)
     })?;
     let mut json = Map::new();
-    for (key, value) in members {
-        if json.contains_key(&key) {
-            return Err(Problem::invalid(&key, "is given twice"));
-        }
+    for (key, value) in &members {
         let value = serde_json::from_str(value.get())
-            .map_err(|error| Problem::invalid(&key, &format!("invalid JSON: {error}")))?;
-        json.insert(key, value);
+            .map_err(|error| Problem::invalid(key, &format!("invalid JSON: {error}")))?;
+        json.insert(key.clone(), value);
     }
+    check_unique_keys(&members)?;
     Ok(json)
+}
+
+/// Rejects duplicate keys at any depth. The values must have been parsed before, because only the
+/// parser limits their depth.
+fn check_unique_keys(members: &[(String, &RawValue)]) -> Result<(), Invalid> {
+    let mut keys = HashSet::new();
+    for (key, value) in members {
+        if !keys.insert(key) {
+            return Err(Invalid {
+                path: vec![key.clone()],
+                why: "is given twice".to_owned(),
+            });
+        }
+        check_nested_keys(value).map_err(|error| error.within(key))?;
+    }
+    Ok(())
+}
+
+fn check_nested_keys(value: &RawValue) -> Result<(), Invalid> {
+    if let Ok(Members(members)) = serde_json::from_str(value.get()) {
+        return check_unique_keys(&members);
+    }
+    let items: Vec<&RawValue> = serde_json::from_str(value.get()).unwrap_or_default();
+    for (index, item) in items.into_iter().enumerate() {
+        check_nested_keys(item).map_err(|error| error.within(&index.to_string()))?;
+    }
+    Ok(())
 }
 
 /// The members of a JSON object. Unlike a map, it keeps duplicate keys.
