@@ -268,6 +268,7 @@ def round_trips(site: Site) -> None:
     for collection, name in [("users", "ana"), ("service-accounts", "backup"), ("groups", "engineers")]:
         path = f"/{collection}/{name}"
         before = api.get(path)
+        check(f"{path}: with the revision that commands add", api.call("PATCH", path, before | {"revision": 1}), before)
         joined = before | {"groups": [*before["groups"], "another"]}
         check_problem(f"{path}: another group", api.send("PATCH", path, joined), 400, "groups")
     ana = api.get("/users/ana")
@@ -464,6 +465,7 @@ def bad_bodies(site: Site) -> None:
         ("a duplicate key", "/users", start + b', "username": "other"}', 400, "username"),
         ("a nested duplicate", "/users", start + rb', "attributes": {"a": 1, "\u0061": 2}}', 400, "attributes.a"),
         ("a duplicate in a list", "/users", start + b', "groups": [{"a": 1}, {"a": 1, "a": 2}]}', 400, "groups.1.a"),
+        ("a nested revision", "/users", user | {"attributes": {"revision": SECRET}}, 400, "attributes.revision"),
         ("no body", "/users", b"", 400, "username"),
         ("a missing field", "/users", without(user, "full_name"), 400, "full_name"),
         ("a misspelled key", "/users", without(user, "password") | {"pasword": SECRET}, 400, "pasword"),

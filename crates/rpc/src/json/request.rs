@@ -25,6 +25,7 @@ use super::{
 
 pub(super) const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 pub(super) const DRY_RUN: &str = "dry_run";
+const REVISION: &str = "revision";
 
 pub(super) struct Request {
     pub(super) message: Vec<u8>,
@@ -55,7 +56,12 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
             Reader::value(field, field.number, json.into(), &mut message)?;
         }
         Content::Json { object, field } => {
-            let json = parse_body(&parts.headers, body)?;
+            let mut json = parse_body(&parts.headers, body)?;
+            // Commands add the revision to the objects that they print, which must be valid bodies.
+            let fields = object.keyed_fields();
+            if !fields.iter().any(|field| field.key == REVISION) {
+                json.remove(REVISION);
+            }
             check_path_agrees(&parameters, *field, &json)?;
             body_etag = json.get("etag").and_then(Value::as_str).map(str::to_owned);
             let mut reader = Reader::new(route.method == Method::PATCH);
