@@ -16,6 +16,7 @@ show find search info id getent = quorid user show {}
 remove rm del deluser userdel = quorid user delete {}
 rename mv = quorid user modify {} NEW_NAME
 edit change update set usermod = quorid user modify {} --set email={}@example.org
+password reset-password = quorid password-link {}
 passwd password new-password reset-password = quorid user modify {} --new-password
 auth authenticate signin su = quorid login URL
 auth authenticate = quorid check-password {}
@@ -206,7 +207,9 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
             None => commands(cli, &path, rest),
         };
     }
-    let tips = from_table(noun_name, word, rest.first());
+    // In `password reset ana`, the word after the unknown one is a verb and not a name.
+    let name = rest.iter().find(|word| !is_verb(word));
+    let tips = from_table(noun_name, word, name);
     if !tips.is_empty() {
         tips
     } else if is_top_level {
@@ -214,6 +217,10 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     } else {
         synonym(noun, word).into_iter().collect()
     }
+}
+
+fn is_verb(word: &str) -> bool {
+    word == "reset" || SYNONYMS.iter().any(|verbs| has_word(verbs, word))
 }
 
 /// Whether a list of words, separated by spaces, contains `word`.
@@ -371,6 +378,11 @@ mod tests {
             (&["users"], "quorid user list\n"),
             (
                 &["passwd", "ben"],
+                "quorid user modify ben --new-password\n",
+            ),
+            (&["password", "reset", "ben"], "quorid password-link ben\n"),
+            (
+                &["password", "set", "ben"],
                 "quorid user modify ben --new-password\n",
             ),
             (&["--output", "text", "status"], "quorid cluster status\n"),
