@@ -103,10 +103,10 @@ pub(crate) enum CliCommand {
     /// Shows recent and failed logins, with their reasons
     #[command(after_help = logins::EXAMPLES)]
     Logins(ClientArgs<logins::LoginsArgs>),
-    /// Undoes one change, unless a later change depends on it
+    /// Undoes one change from the audit log
     #[command(after_help = changes::REVERT_EXAMPLES)]
     Revert(ClientArgs<changes::RevertChangeArgs>),
-    /// Restores a deleted account or group, or a backup
+    /// Undeletes an account or group, or restores a backup
     #[command(after_help = deleted::RESTORE_EXAMPLES)]
     Restore(Box<ClientArgs<deleted::RestoreArgs>>),
     /// Permanently erases a deleted account or group
@@ -184,10 +184,10 @@ pub(crate) enum CliCommand {
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
     Cert(cert::CertCliCommand),
-    /// Reports whether the server on this host is ready
+    /// Probes whether the running server on this host is ready
     #[command(after_help = health::EXAMPLES)]
     Health(Box<health::HealthArgs>),
-    /// Checks what would break if a host were lost
+    /// Finds what would break in the cluster if a host were lost
     #[command(after_help = doctor::EXAMPLES)]
     Doctor(ClientArgs<NoArgs>),
     /// Gets the HTTPS certificate from Let's Encrypt or another CA
@@ -202,13 +202,13 @@ pub(crate) enum CliCommand {
     /// Configures a floating IP for browser failover
     #[command(after_help = keepalived::EXAMPLES)]
     Keepalived(OfflineCommandArgs<keepalived::KeepalivedArgs>),
-    /// Checks the data directory of a stopped server
+    /// Checks a stopped server's data files for damage
     #[command(after_help = check::EXAMPLES)]
     Check(OfflineCommandArgs<check::CheckDataDirectoryArgs>),
-    /// Rebuilds a cluster from one server after a majority is lost
+    /// Rebuilds a cluster that lost its majority, from one survivor
     #[command(after_help = recover::EXAMPLES)]
     Recover(OfflineCommandArgs<recover::RecoverClusterArgs>),
-    /// Lists and reapplies changes found only on a stopped server
+    /// Copies lost changes from a stopped server into the cluster
     #[command(after_help = salvage::EXAMPLES)]
     Salvage(ClientArgs<salvage::SalvageChangesArgs>),
     /// Starts three local servers, for trying out Quorid

@@ -35,7 +35,7 @@ Exit codes:
 
 Try `quorid <command> --help` for a command's options and examples.";
 
-/// A distributed identity server: a replicated directory of accounts
+/// A highly available identity server for OpenID Connect, SAML, LDAP and SCIM
 ///
 /// `quorid serve` runs a server; the other commands are clients and admin tools.
 #[derive(Debug, Parser)]
