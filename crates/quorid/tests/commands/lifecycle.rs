@@ -139,6 +139,10 @@ async fn a_synchronised_file_moves_and_disables_only_its_own_users() {
             && listed.contains("p3: disable"),
         "{listed}"
     );
+    assert!(
+        listed.contains(" 1 unchanged") && !listed.contains("(p1)"),
+        "{listed}"
+    );
     assert!(!is_disabled("p3"));
     run(&format!("{later} --approve 3"));
     assert_eq!(directory.groups_of("ana"), ["choir", "porto"]);

@@ -101,7 +101,7 @@ pub(super) struct ImportReporter {
     is_dry_run: bool,
     /// The files of a source that has several, each with the byte position of its last record.
     pub(super) files: Vec<(String, u64)>,
-    /// Whether a dry run leaves out the unchanged accounts.
+    /// Whether a dry run leaves out the unchanged accounts, even in JSON.
     pub(super) hides_unchanged: bool,
     /// Output for the rejected lines of the import. None for standard error.
     rejected_file: Option<CliOutputDestination>,
@@ -344,7 +344,9 @@ impl Report for ImportReporter {
     /// A dry run also prints what importing the line would do.
     fn done(&mut self, position: FilePosition, object: ImportResult) -> CommandResult {
         self.count(position, object.effect);
-        if !self.is_dry_run || (self.hides_unchanged && object.effect == Effect::Unchanged) {
+        // A sync lists the same users in every run, and the unchanged ones would bury the changes.
+        let hides_unchanged = self.hides_unchanged || (self.sync.is_some() && !self.out.is_json());
+        if !self.is_dry_run || (hides_unchanged && object.effect == Effect::Unchanged) {
             return Ok(());
         }
         let text = if self.out.is_json() {
