@@ -120,7 +120,7 @@ def set_up(site: Site) -> None:
     site.configure("add", "corp", source.url, "--paused", says="with users under")
     site.sync("--dry-run", code=7, says="create ana")
     expect("a preview changes nothing", "ana" in site.users(), False)
-    site.sync(code=7, says="sync once with --adopt")
+    site.sync(code=7, says="sync once with the adopt option")
     expect("a hire joins nested groups", site.groups("ana") >= {"inner", "outer"}, True)
     expect("the source's password opens the account", site.accepts("ana", FIRST), True)
     expect("a local account is not taken over", (site.can_log_in("ben"), site.accepts("ben", FIRST)), (True, False))

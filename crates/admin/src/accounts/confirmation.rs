@@ -31,8 +31,8 @@ pub(crate) fn is_missing(schema: &Schema, account: &Account, providers: &[String
 /// Explains why a file cannot use an unconfirmed username.
 pub(crate) fn explain(schema: &Schema, name: &str) -> String {
     format!(
-        "the owner of `{name}` chose that username, and no admin has confirmed it; if this is the right user, run \
-         `quorid modify {name} --set {}={name}`; otherwise rename that account",
+        "the owner of `{name}` chose that username, and no admin has confirmed it; if this is the right user, set \
+         their {} attribute to `{name}`; otherwise rename that account",
         schema.name(CONFIRMED_LOGIN_NAME).name
     )
 }

@@ -387,7 +387,7 @@ impl<'a> Migration<'a> {
             Kind::Service => "is disabled",
         };
         let why = format!(
-            "Keycloak no longer has this {}, so it {state}; a run with --delete deletes it",
+            "Keycloak no longer has this {}, so it {state}; the delete option deletes it",
             kind.label()
         );
         Err(Error::new(ErrorKind::InvalidLine, why))

@@ -70,7 +70,7 @@ impl<'a> Extras<'a> {
                 let name = &members.group.group_name;
                 if is_csv && is_ambiguous_in_csv(name) {
                     sink.warn(&format!(
-                        "{name}: left out, because `;` separates groups in CSV; use --format jsonl"
+                        "{name}: left out, because `;` separates groups in CSV; use the jsonl format"
                     ));
                 }
             }

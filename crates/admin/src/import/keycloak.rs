@@ -86,6 +86,9 @@ pub trait Observer {
     /// The kind that the difference of a created or changed client has.
     const CLIENT_KIND: &'static str;
 
+    /// Whether failures include their hints, which are in terms of the command line.
+    const SHOWS_HINTS: bool = false;
+
     /// A group, a client or an identity provider was changed, or would be in a dry run.
     fn done(&mut self, difference: &Difference) -> Result<(), Self::Error>;
 
@@ -290,7 +293,9 @@ impl<R: Report, O: Observer<Error = R::Error>> Progress for SiteProgress<'_, O, 
 
     fn failed(&mut self, difference: &Difference, error: Error) -> Result<(), R::Error> {
         let mut message = error.message;
-        message.extend(error.hints.iter().map(|hint| format!("; try: {hint}")));
+        if O::SHOWS_HINTS {
+            message.extend(error.hints.iter().map(|hint| format!("; try: {hint}")));
+        }
         self.report.left_out(NO_LINE, &difference.name, message)
     }
 
@@ -354,8 +359,8 @@ async fn warn_about_session_limits(
         if settings.any(|stored| stored.name == setting.as_str() && stored.value > limit_ms) {
             let minutes = limit_ms / 60_000;
             observer.warn(&format!(
-                "sessions last longer here than in Keycloak; to match Keycloak: quorid cluster \
-                settings --set {setting}={minutes}m"
+                "sessions last longer here than in Keycloak; to match Keycloak, change the \
+                cluster setting {setting} to {minutes}m"
             ));
         }
     }

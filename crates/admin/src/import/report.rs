@@ -172,7 +172,7 @@ impl<R: Report> Recorder<R> {
     ) -> Result<(), R::Error> {
         if gain.is_enabled && is_set(values(&object.attributes, "disabled")) {
             gain.is_enabled = false;
-            let text = "the user stays disabled (manual) until you run `quorid enable`";
+            let text = "the user stays disabled (manual) until you enable them";
             self.report.warn(position, &object.name, text);
         }
         if gain == Gain::default() {

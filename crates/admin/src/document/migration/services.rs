@@ -69,7 +69,7 @@ impl Migration<'_> {
             // and it stays so.
             warnings.push(if was_disabled || !previous.has(default_name(DISABLED), "true") {
                 format!("is disabled, because {reasons}; once you have restricted access to it in Quorid, run: \
-                    quorid enable {name}")
+                    quorid service enable {name}")
             } else {
                 format!("was enabled in Quorid, although {reasons}")
             });
@@ -194,7 +194,7 @@ impl Migration<'_> {
                 format!("has a secret that can be guessed; replace it soon: quorid app secret {name}")
             } else {
                 format!("needs a new secret, because the original has fewer than {min_chars} characters: quorid app \
-                    secret {name}; or keep it with --short-secrets")
+                    secret {name}; or keep it with the short_secrets option")
             });
         }
         expiry_s.map(|expiry_s| expiry_s.saturating_sub(now_s))

@@ -4,23 +4,17 @@ use quorid_formats::without_hashes;
 
 /// Maximum length of a message, in characters. An error travels in a header of gRPC.
 const CHARS_MAX: usize = 400;
-/// The flags that messages mention, each before those that it begins with.
-const FLAGS: [&str; 18] = [
+/// The flags in the messages of `quorid_formats`, each before those that it begins with.
+const FLAGS: [&str; 12] = [
     "active-status",
-    "adopt",
-    "approve",
     "date-format",
-    "delete",
-    "dry-run",
     "encoding",
-    "format",
     "ignore-others",
     "ignore",
     "inactive-status",
     "map",
     "preset",
     "skip-without-username",
-    "sync",
     "time-zone",
     "update",
     "username",

@@ -155,7 +155,8 @@ impl Planner {
                 swaps.insert(row, holder);
             } else {
                 let why = format!(
-                    "{why}, and apps may know them by it; to swap usernames, sync once with --adopt"
+                    "{why}, and apps may know them by it; to swap usernames, sync once with \
+                     the adopt option"
                 );
                 self.keep_username(row, &why);
             }

@@ -50,7 +50,7 @@ pub(super) enum RecordError {
     },
     #[error(
         "it would rename and enable the account `{name}`: was its {key_name} reused? If this is \
-         the same user, add --adopt"
+         the same user, use the adopt option"
     )]
     ReusedKey {
         name: String,
@@ -60,21 +60,23 @@ pub(super) enum RecordError {
     OtherOwner { name: String, owner: String },
     #[error(
         "the account `{name}` belongs to the source {other}; if it is the same user and that \
-         source is retired, run `quorid modify {name} --clear password_source`"
+         source is retired, clear the account's password_source attribute"
     )]
     OtherSource { name: String, other: String },
     #[error("{explanation}")]
     UnconfirmedName { explanation: String },
     #[error(
         "the local account `{name}` has a role, so it must not depend on the source; rename it, or \
-         remove its role and sync once with --adopt"
+         remove its role and sync once with the adopt option"
     )]
     HasRole { name: String },
-    #[error("the local account `{name}` exists; if it is the same user, sync once with --adopt")]
+    #[error(
+        "the local account `{name}` exists; if it is the same user, sync once with the adopt option"
+    )]
     LocalAccount { name: String },
     #[error(
         "the account `{name}` has credentials and does not come from this source; if it is the \
-         same user, add --adopt"
+         same user, use the adopt option"
     )]
     HasCredentials { name: String },
     #[error(

@@ -257,14 +257,14 @@ impl Status {
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
             let holds = holds.join(", ");
             return Some(format!(
-                "the user stays disabled ({holds}) until you run `quorid enable`"
+                "the user stays disabled ({holds}) until you enable them"
             ));
         }
         let stored = Expiry::from_attributes(account);
         let Expiry::At(time) = &stored else {
             return None;
         };
-        let fix = "use `quorid modify --clear expires`";
+        let fix = "clear its expires attribute";
         match &self.end {
             Some(end) if stored < *end => Some(format!(
                 "the account still expires at {time}, because this source did not set that expiry; {fix}"

@@ -241,8 +241,8 @@ impl Planner {
                 };
                 if name == SSH_KEY && values.iter().any(|value| authors(value).is_empty()) {
                     self.warnings.insert((row_index, format!(
-                        "the user has SSH keys that their entry does not have; if an earlier sync added them, use \
-                         `quorid modify --clear {SSH_KEY}`"
+                        "the user has SSH keys that their entry does not have; if an earlier sync added them, clear \
+                         the {SSH_KEY} attribute"
                     )));
                 }
                 values.retain(|value| authors(value).contains(&&source_actor));

@@ -115,6 +115,7 @@ impl Observer for RealmPrinter<'_> {
     type Error = CommandFailure;
 
     const CLIENT_KIND: &'static str = "service";
+    const SHOWS_HINTS: bool = true;
 
     fn done(&mut self, difference: &Difference) -> CommandResult {
         if self.is_dry_run {

@@ -171,7 +171,7 @@ async fn a_user_who_was_made_again_gets_the_name_and_nothing_else_of_the_old_acc
     let users = [again];
     let refused = directory.migrate_realm(&realm(), &users, &[]);
     assert!(
-        refused.text.contains("--delete replaces"),
+        refused.text.contains("the delete option replaces"),
         "{}",
         refused.text
     );

@@ -124,7 +124,7 @@ async fn usernames_are_swapped_only_on_request() {
 
     assert!(
         site.sync("")
-            .contains("to swap usernames, sync once with --adopt")
+            .contains("to swap usernames, sync once with the adopt option")
     );
     assert_eq!(site.facts().await.get(1, "name"), ["user1"]);
     assert_eq!(site.sync("--adopt").code, Some(0));

@@ -52,7 +52,9 @@ enum NamingError {
     GrantsRole,
     #[error("a group with this name has another source; rename one of them")]
     OtherSource,
-    #[error("a group with this name exists; if it is the same group, sync once with --adopt")]
+    #[error(
+        "a group with this name exists; if it is the same group, sync once with the adopt option"
+    )]
     LocalGroup,
 }
 

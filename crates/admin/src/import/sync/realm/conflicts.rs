@@ -206,8 +206,8 @@ fn missing_holder(planner: &Planner, holder: Option<Holder>) -> Option<usize> {
 
 fn name_taken_message(planner: &Planner, conflict: &Conflict) -> String {
     if missing_holder(planner, conflict.name_holder).is_some() {
-        return "its name is taken by a user who no longer exists in Keycloak; a run with --delete \
-            replaces that account"
+        return "its name is taken by a user who no longer exists in Keycloak; a run with the \
+            delete option replaces that account"
             .to_owned();
     }
     let Claim {
@@ -215,7 +215,7 @@ fn name_taken_message(planner: &Planner, conflict: &Conflict) -> String {
     } = &conflict.claim;
     format!(
         "its name is taken; rename one of them, or delete the account here and free its name. Only if they are the \
-         same user: quorid modify '{username}' --set 'former_subject={subject}'"
+         same user, set the former_subject attribute of '{username}' to '{subject}'"
     )
 }
 
