@@ -118,7 +118,7 @@ def other_changes_keep_email_addresses(quorid: Quorid, webui: OpenWebUi) -> None
         expect(f"{change} keeps all email addresses", webui.emails(), before)
         expect(f"the user's role is then `{role}`", webui.roles()[email("ana")], role)
 
-    output = quorid.cluster.follow_page("quorid disable", {}, OFFBOARDING)
+    output = quorid.cluster.follow_page("quorid user disable", {}, OFFBOARDING)
     expect_in("disabling is confirmed", output, CONFIRMED)
     expect("the user is deactivated by then", webui.roles()[email("ana")], "pending")
     expect("the user has left the group by then", webui.members(), members - {email("ana")})

@@ -48,7 +48,7 @@ def test(sender: Sender) -> None:
     sender.run("modify", "ben", "--set", "login_name=benno", "--set", "mail=ben@example.org")
     sender.run("provisioning", "status", "benno", "--wait")
     expect("a change arrives", wiki.user("benno")["emails"][0]["value"], "ben@example.org")
-    expect_in("disabling waits for the app", follow("quorid disable", OFFBOARDING), "wiki (scim): has confirmed")
+    expect_in("disabling waits for the app", follow("quorid user disable", OFFBOARDING), "wiki (scim): has confirmed")
     expect("she is out there", (wiki.user("ana")["active"], "ana" in wiki.groups()["writers"]), (False, False))
     expect_in("the receipt stays", follow("quorid provisioning status", OFFBOARDING), "has confirmed")
     expect_in("the list has the state", follow("quorid provisioning list"), "wiki", "scim")

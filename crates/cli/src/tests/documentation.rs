@@ -9,6 +9,7 @@ use std::{
 use clap::{CommandFactory as _, error::ErrorKind};
 
 use super::QuoridCommandLine;
+use crate::help::SHORT_FORMS;
 
 #[test]
 fn commands_in_the_documentation_are_understood() {
@@ -24,6 +25,19 @@ fn commands_in_the_documentation_are_understood() {
     }
     assert!(checked > 200, "{checked} commands were found");
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_documentation_teaches_no_short_forms() {
+    // The command reference is generated from the help.
+    for page in pages().iter().filter(|page| !page.ends_with("commands.md")) {
+        let text = fs::read_to_string(page).expect("a page");
+        for command in commands(&text) {
+            let name = command.split(' ').nth(1).unwrap_or_default();
+            let is_short = SHORT_FORMS.split(' ').any(|short| short == name);
+            assert!(!is_short, "{}: {command}", page.display());
+        }
+    }
 }
 
 #[test]
