@@ -118,7 +118,7 @@ impl Object {
     pub(super) fn name_taken_error(&self, current_owner: &str, requested_owner: &str) -> Error {
         let command = match self.kind {
             Kind::Group => "quorid group modify",
-            Kind::Service => "quorid modify",
+            Kind::Service => "quorid service modify",
         };
         let holder = if current_owner.is_empty() {
             "an object that was created in Quorid".to_owned()

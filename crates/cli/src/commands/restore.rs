@@ -168,7 +168,7 @@ pub(crate) fn restore_as(
     {
         out.warn(&format!(
             "account {id} cannot be found by its username, {username}, because usernames are now normalized \
-             differently; to rename it: quorid modify {id} NEW_USERNAME"
+             differently; to rename it: quorid user modify {id} NEW_USERNAME"
         ));
     }
     if out.is_json() {

@@ -44,11 +44,11 @@ const PRINTED_EVENTS: [&str; 7] = [
 const LDAP_BASE: &str = "dc=example,dc=org";
 
 /// Commands that the demonstration suggests to try first.
-const FIRST_COMMANDS: &str = "  quorid create ana 'Ana Lima'     prints the new user's UUID
-  quorid lookup ana
-  quorid get users
-  quorid cluster status            shows the status of each server
-  quorid cluster leader --watch    prints each new leader";
+const FIRST_COMMANDS: &str = "  quorid user create ana 'Ana Lima'  prints the new user's UUID
+  quorid user show ana
+  quorid user list
+  quorid cluster status              shows the status of each server
+  quorid cluster leader --watch      prints each new leader";
 
 const SAMPLE_NOTICE: &str = "The users, groups and apps at example.org are fictional. None of these users has a password.\n";
 
@@ -172,7 +172,7 @@ fn print_ldap(cluster: &Testbed, out: Printer) -> LabResult {
     let authority = quoted(&cluster.authority().to_string_lossy());
     let ana = quoted(&format!("uid=ana,ou=people,{base}"));
     let base = quoted(&base);
-    out.line("  quorid modify ana --new-password")?;
+    out.line("  quorid user modify ana --new-password")?;
     let search =
         format!("LDAPTLS_CACERT={authority} ldapsearch -x -H {first} -D {ana} -W -b {base}");
     out.line(format!("  {}\n", escape(&search)))

@@ -706,7 +706,7 @@ fn advice_for_admins(
     if let Some(difference) = cause.difference() {
         section = section.fact("Difference", difference);
     }
-    let command = format!("quorid modify {app_name} --add redirect_uri={sent}");
+    let command = format!("quorid service modify {app_name} --add redirect_uri={sent}");
     section = section.setting("To allow it", command);
     if !is_registered_host(app, sent) {
         return section;

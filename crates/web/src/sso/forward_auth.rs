@@ -62,7 +62,7 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
         let name = &app.login_name;
         let callback = target.root_callback();
         return Ok(forbidden(&format!(
-            "Register this host first: quorid modify {name} --add redirect_uri={callback}"
+            "Register this host first: quorid service modify {name} --add redirect_uri={callback}"
         )));
     };
     if target.is_callback() {

@@ -334,7 +334,7 @@ fn report_later_revocations(later: &LaterRevocations, out: CliOutputWriter) {
     if !later.accounts.is_empty() {
         out.warn(&format!(
             "these accounts were disabled or deleted later, and can log in again: {}; to keep one \
-             out: quorid disable NAME",
+             out: quorid user disable NAME",
             later.accounts.join(", ")
         ));
     }

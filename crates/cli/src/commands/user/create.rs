@@ -25,7 +25,6 @@ Examples:
   quorid user create ana \"Ana Lima\" --set email=ana@example.org --set department=Sales
   quorid user create ana \"Ana Lima\" --set email=ana@example.org --invite
   quorid user create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
-  quorid create gitea --service --set description=\"Code hosting\"
   quorid user create ana --password       asks for a password
   pass show ana | quorid user create ana \"Ana Lima\" --password-stdin
   quorid user create ana \"Ana Lima\" --output json | jq -r .revision";

@@ -21,7 +21,7 @@ pub(crate) struct DeleteAccountArgs {
     login_name: String,
     #[command(flatten)]
     password: PasswordOptions,
-    /// Delete the account only if it still has this etag, as shown by `lookup`
+    /// Delete the account only if it still has this etag, as shown by `user show`
     #[arg(long)]
     etag: Option<String>,
     /// Change nothing, and print what would be done

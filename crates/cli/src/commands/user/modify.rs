@@ -42,7 +42,7 @@ pub(crate) struct ModifyAccountArgs {
     password: PasswordOptions,
     #[command(flatten)]
     new_password: NewPasswordOptions,
-    /// Modify the account only if it still has this etag, as shown by `lookup`
+    /// Modify the account only if it still has this etag, as shown by `user show`
     #[arg(long)]
     etag: Option<String>,
     /// Change nothing, and print what would be done

@@ -25,7 +25,7 @@ pub(crate) struct LookupByUuidArgs {
 }
 
 fn uuid(text: &str) -> Result<Uuid, String> {
-    parse_uuid(text).map_err(|why| format!("{why}; to look up a username, use `quorid lookup`"))
+    parse_uuid(text).map_err(|why| format!("{why}; to look up a username, use `quorid user show`"))
 }
 
 pub(crate) async fn run(args: LookupByUuidArgs, context: &Context) -> CommandResult {

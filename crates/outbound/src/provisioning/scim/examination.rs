@@ -88,7 +88,7 @@ pub(in crate::provisioning) async fn examine(
         ] {
             if applies {
                 let app = view.app.username();
-                let advice = format!("{why}; run: quorid modify {app} {option}");
+                let advice = format!("{why}; run: quorid service modify {app} {option}");
                 findings.advice.push(advice);
             }
         }

@@ -46,7 +46,7 @@ async fn a_wrong_app_or_address_gets_a_page_that_tells_admins_what_to_change() {
         for text in [
             CALLBACK,
             difference,
-            &format!("quorid modify gitea --add redirect_uri={sent}"),
+            &format!("quorid service modify gitea --add redirect_uri={sent}"),
         ] {
             assert!(page.contains(text), "{text} in {page}");
         }
