@@ -164,7 +164,9 @@ impl TargetSpec {
                 "{app} already has a {protocol} endpoint"
             ))
             .hint(format!("quorid provisioning secret {app}"))
-            .hint(format!("quorid modify {app} --set {protocol}_address=URL"))),
+            .hint(format!(
+                "quorid service modify {app} --set {protocol}_address=URL"
+            ))),
             Ok(_) => Ok(false),
             // Create a missing app only for a webhook. A new app has no access restrictions, so
             // with SCIM a typo in its name would provision every user.

@@ -143,7 +143,7 @@ impl StoredApp<'_> {
             let name = &spec.name;
             spec.warnings.push(format!(
                 "`{name}` keeps its keys, although they differ from those in its metadata document; to replace \
-                 them, run `quorid modify {name} --clear client_key --clear client_keys_address` and then this \
+                 them, run `quorid service modify {name} --clear client_key --clear client_keys_address` and then this \
                  command again"
             ));
         }

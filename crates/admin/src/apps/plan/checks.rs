@@ -165,7 +165,7 @@ fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec
         Violation::AudienceOption(_) => one("the same option on the API that this app calls"),
         Violation::PublicWithKey if old.is_client => {
             vec![format!(
-                "quorid modify {name} --clear public_client, or --clear client_key"
+                "quorid service modify {name} --clear public_client, or --clear client_key"
             )]
         }
         Violation::PublicWithKey => Vec::new(),

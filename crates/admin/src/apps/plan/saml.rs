@@ -140,7 +140,7 @@ fn missing_attributes(
             "--saml-scope DOMAIN".to_owned()
         } else {
             let app = &spec.name;
-            format!("`quorid modify {app} --add {SAML_REQUESTED_ATTRIBUTE}={name}`")
+            format!("`quorid service modify {app} --add {SAML_REQUESTED_ATTRIBUTE}={name}`")
         };
         warnings.push(format!(
             "the app {verb} the attribute {label}, but will not get it without {advice}"

@@ -41,7 +41,9 @@ impl AppSpec {
         if self.flows.as_ref().is_some_and(Vec::is_empty) {
             return Err(Error::invalid("the list of flows is empty")
                 .with_field("flows")
-                .hint(format!("at least one flow, or: quorid disable {name}")));
+                .hint(format!(
+                    "at least one flow, or: quorid service disable {name}"
+                )));
         }
         let scopes = self.scopes.as_ref();
         let scopes = scopes.map(|all| all.iter().map(|scope| scope.name.clone()).collect());

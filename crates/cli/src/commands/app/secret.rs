@@ -58,7 +58,9 @@ pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
         let failure = CommandFailure::usage(format!(
             "the app `{name}` is public and has no client secret"
         ));
-        return Err(failure.hint(format!("quorid modify {name} --clear public_client")));
+        return Err(failure.hint(format!(
+            "quorid service modify {name} --clear public_client"
+        )));
     }
     let new = NewToken {
         label: args.label,

@@ -212,7 +212,7 @@ impl AppRecord {
         let is_full = |list: &Vec<String>| list.len() == TriedAddress::LISTED_MAX;
         if tried.into_iter().any(is_full) {
             advice += &format!(
-                "\nthe list is full; to clear it: quorid modify {name} --clear tried_redirect_uri \
+                "\nthe list is full; to clear it: quorid service modify {name} --clear tried_redirect_uri \
                 --clear tried_logout_uri"
             );
         }
