@@ -238,7 +238,7 @@ fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -
     let process = cluster.process_id(leader).unwrap_or(0);
     let kill = format!("kill -9 {process}");
     out.line(format!(
-        "{FIRST_COMMANDS}\n  {kill:<32} kills the leader; this terminal shows the election\n"
+        "{FIRST_COMMANDS}\n  {kill:<34} kills the leader; this terminal shows the election\n"
     ))
 }
 
