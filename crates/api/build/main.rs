@@ -5,36 +5,6 @@ mod methods;
 
 use std::{env, error::Error, fs, path::PathBuf};
 
-/// Messages that implement `Serialize` with the feature `json`, so that the command line can print
-/// them directly.
-const PRINTED: &[&str] = &[
-    "AccessChange",
-    "AccessEntry",
-    "AccessHolder",
-    "AccessPath",
-    "AccessResource",
-    "AccountInvitation",
-    "ArchiveStatus",
-    "AttributeChange",
-    "AttributeDefinition",
-    "BackupPlace",
-    "BackupSettings",
-    "Check",
-    "EndChange",
-    "MailSettings",
-    "Session",
-    "SsoSigningKey",
-    "StoredBackup",
-    "TokenChange",
-    "TokenCreator",
-];
-
-/// Fields of the `PRINTED` messages that need `serde` options, as (field, options).
-const EXCEPTIONS: &[(&str, &str)] = &[
-    ("AccessHolder.account_kind", "skip"),
-    ("AttributeDefinition.kinds", r#"rename = "of""#),
-];
-
 #[expect(clippy::print_stdout, reason = "Cargo reads instructions from it")]
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
@@ -66,25 +36,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     let mut config = tonic_prost_build::Config::new();
     config.enable_type_names();
-    let json = |attribute: &str| format!(r#"#[cfg_attr(feature = "json", {attribute})]"#);
-    let mut builder = tonic_prost_build::configure();
-    let messages = files.file.iter().flat_map(|file| &file.message_type);
-    for message in messages.filter(|message| PRINTED.contains(&message.name())) {
-        let path = format!(".quorid.v1.{}", message.name());
-        builder = builder.message_attribute(&path, json("derive(serde::Serialize)"));
-        for field in &message.field {
-            if field.type_name() == ".google.protobuf.Timestamp" {
-                let time = json(r#"serde(serialize_with = "crate::json::time")"#);
-                builder = builder.field_attribute(format!("{path}.{}", field.name()), time);
-            }
-        }
-    }
-    for (field, options) in EXCEPTIONS {
-        let attribute = json(&format!("serde({options})"));
-        builder = builder.field_attribute(format!(".quorid.v1.{field}"), attribute);
-    }
-    builder
-        .message_attribute(".quorid.v1.AccessPath", json("serde(transparent)"))
+    tonic_prost_build::configure()
         .bytes(".quorid.v1.BackupRows")
         // The protobuf messages in this list contain secrets, so they get no `Debug`
         // implementation, which would print them.

@@ -56,8 +56,6 @@ mod error;
 pub mod fuzzing;
 mod groups;
 mod history;
-#[cfg(feature = "json")]
-mod json;
 mod model;
 pub mod pem;
 mod providers;
