@@ -117,7 +117,9 @@ fn with_flags(object: &Object) -> impl Iterator<Item = &Field> {
 fn argument(field: &Field, object: &Object) -> Arg {
     let ui = field.ui.clone().unwrap_or_default();
     let is_list = matches!(field.count, Count::List | Count::Map);
-    let mut help = field.description.replace("\n\n", " ");
+    let mut paragraphs: Vec<_> = field.description.split("\n\n").collect();
+    paragraphs.retain(|paragraph| !paragraph.starts_with("In the API"));
+    let mut help = paragraphs.join(" ");
     for other in with_flags(object) {
         help = help.replace(&format!("`{}`", other.key), &format!("--{}", other.flag()));
     }
@@ -158,7 +160,10 @@ fn argument(field: &Field, object: &Object) -> Arg {
             .hide_possible_values(true)
             .value_parser(["true", "false"]);
     }
-    let arg = arg.value_name(ui.value);
+    // Otherwise, clap would quote a key that is pasted in place of its file as an unknown option.
+    let arg = arg
+        .allow_hyphen_values(ui.value == "FILE")
+        .value_name(ui.value);
     if ui.choice.is_empty() {
         return arg;
     }
@@ -205,20 +210,27 @@ fn text(field: &Field, given: &OsStr) -> CommandResult<String> {
     }
 }
 
-/// Collects `KEY=VALUE` pairs. If the map's values are lists, a key may be repeated.
+/// Collects `KEY=VALUE` pairs. If the map's values are lists, a key may be repeated. The value is
+/// optional if the flag's placeholder has it in brackets.
 fn map(field: &Field, pairs: &[String]) -> CommandResult<Map<String, Value>> {
     let mut members = Map::new();
+    let form = field.ui.as_ref().map_or("", |ui| ui.value.as_str());
     for pair in pairs {
-        let Some((key, text)) = pair.split_once('=') else {
-            let why = format!("--{}: `{pair}` has no `=`", field.flag());
+        let without_value = form.ends_with(']').then_some((pair.as_str(), ""));
+        let Some((key, text)) = pair.split_once('=').or(without_value) else {
+            let why = format!(
+                "--{}: `{pair}` has no `=`; write it as {form}",
+                field.flag()
+            );
             return Err(CommandFailure::usage(why));
         };
         if matches!(field.shape, Shape::AnyList) {
             let list = members.entry(key).or_insert(Value::Array(Vec::new()));
             let list = list.as_array_mut().expect("only lists are inserted");
             list.extend((!text.is_empty()).then(|| text.into()));
-        } else {
-            members.insert(key.to_owned(), field.parse(text));
+        } else if members.insert(key.to_owned(), field.parse(text)).is_some() {
+            let why = format!("--{}: `{key}` is given twice", field.flag());
+            return Err(CommandFailure::usage(why));
         }
     }
     Ok(members)
