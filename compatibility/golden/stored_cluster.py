@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from answers import CREATED, EVERY_KEY, NO_KEY, Json, parsed, without_run_values
+from apps import as_released
 
 from testkit import Process, Processes, free_port, wait_for
 from testkit.browser import BrowserError
@@ -89,7 +90,7 @@ class StoredCluster(Servers):
         """
         assert name not in self.items, f"two items are named {name}"
         done = self.attempt(*command)
-        output = parsed(done.stdout, command)
+        output = [as_released(line) for line in parsed(done.stdout, command)]
         answer: dict[str, Json] = {"exit": done.returncode, "output": without_run_values(output, run_keys)}
         errors = [json.loads(line) for line in done.stderr.splitlines() if line.startswith("{")]
         # Lines about rejected groups had no reason in version 0.1.0.

@@ -603,6 +603,9 @@ def apps_like_cli(site: Site) -> None:
 
     for options, flags in rows:
         api.call("POST", "/apps", {"name": "twin", "groups": ["staff"]} | options)
+        if preset := options.get("preset"):
+            setup = api.get(f"/apps/twin/setup?preset={preset}")
+            check(f"steps of {preset}", (setup["presets"], bool(setup["notes"])), ([preset], True))
         app, attributes = read_and_remove()
         site.cluster.run("app", "create", "twin", "--group", "staff", *flags)
         cli_app, cli_attributes = read_and_remove()

@@ -219,6 +219,7 @@ def table(fixture: Fixture) -> list[Row]:
         Row(ADMINS, "DELETE /apps/wiki"),
         Row(ADMINS, "PUT /apps/wiki/icon", PNG),
         Row(ADMINS, "DELETE /apps/wiki/icon"),
+        Row(ADMINS, "GET /apps/wiki/setup"),
         Row(ADMINS, "GET /apps/wiki/claims?user=ana"),
         Row(AUDITORS, "GET /apps/wiki/secrets"),
         Row(ADMINS, "POST /apps/wiki/secrets"),

@@ -16,6 +16,7 @@ pub mod metadata;
 pub mod plan;
 mod report_calls;
 mod resource;
+pub mod setup;
 pub mod spec;
 mod sso_calls;
 pub mod stored;

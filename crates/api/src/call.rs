@@ -50,7 +50,7 @@ impl Client {
     /// # use quorid_api::{Client, Error, proto::GetAppRequest};
     /// # async fn example(client: Client) -> Result<(), Error> {
     /// let name = "wiki".to_owned();
-    /// let app = client.call(GetAppRequest { name }).await?;
+    /// let app = client.call(GetAppRequest { name, read: None }).await?;
     /// println!("{}", app.client_id);
     /// # Ok(())
     /// # }

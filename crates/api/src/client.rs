@@ -161,7 +161,8 @@ impl Client {
         self.inner.uses_read_leases.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn read_options(&self, read: Read) -> crate::proto::ReadOptions {
+    /// Returns the field `read` of a request for [`call`](Self::call).
+    pub fn read_options(&self, read: Read) -> crate::proto::ReadOptions {
         let mut options = read.options(self.session_revision());
         if read == Read::Linearizable && self.inner.uses_read_leases.load(Ordering::Relaxed) {
             options.set_consistency(crate::proto::Consistency::Leased);

@@ -292,7 +292,7 @@ pub(crate) async fn preview(client: &Client, draft: &Draft) -> Result<AccessEffe
 
 /// One sentence for each account that loses something, then the same for gains. A total follows
 /// where not all accounts are listed.
-fn sentences(effects: AccessEffects) -> Vec<String> {
+pub fn sentences(effects: AccessEffects) -> Vec<String> {
     // What each account loses and gains, by username.
     let mut losses = BTreeMap::<String, Vec<String>>::new();
     let mut gains = BTreeMap::<String, Vec<String>>::new();

@@ -2,29 +2,34 @@
 
 use quorid_api::{
     Account, AccountKinds, AccountName, Client, Code, DeleteAccount, Draft, Read, Reason,
+    SsoConfiguration,
     proto::{
-        self, App, AppIcon, AppPreset, ChangeSsoRequest, CreateAppRequest, DeleteAppIconRequest,
-        DeleteAppRequest, GetAppRequest, ListAccountsRequest, ListAppPresetsRequest,
-        ListAppPresetsResponse, ListAppsRequest, ListAppsResponse, SetAppIconRequest,
-        UpdateAppRequest,
+        self, App, AppIcon, AppPreset, AppSetup, ChangeSsoRequest, CreateAppRequest,
+        DeleteAppIconRequest, DeleteAppRequest, GetAppRequest, GetAppSetupRequest,
+        ListAccountsRequest, ListAppPresetsRequest, ListAppPresetsResponse, ListAppsRequest,
+        ListAppsResponse, ReadOptions, SetAppIconRequest, UpdateAppRequest,
     },
 };
-use quorid_directory::{ObjectChangeKind, ObjectChangeSummary, RequestId};
+use quorid_directory::{
+    ObjectChangeKind, ObjectChangeSummary, RequestId,
+    app::{self, Kind},
+};
 use quorid_presets::{PRESETS, SAML_PRESETS};
 use quorid_service::{AtRevision, ReadConsistency};
 
 use super::{
     attribute::{ENABLING, OPEN_TO, TOKEN_FORMAT, spec_key},
-    export::Exporter,
     groups::AppGroups,
     message,
     plan::{Intent, Mode, Plan, Request, changed_meanwhile, save},
     resource::Converter,
+    setup::{Setup, require_issuer},
     spec::CheckedSpec,
-    stored::{self, account_name, is_client},
+    stored::{self, account_name, called_apis, is_client, to_service},
+    warnings,
 };
 use crate::{
-    Change, Effect, Error, Pasted, Result,
+    Change, Effect, Error, ErrorKind, Pasted, Result,
     call::{Call, CallResult},
     convert,
     model::{names::Names, requests::find_account},
@@ -34,8 +39,9 @@ use crate::{
 
 impl Call<'_> {
     pub(crate) async fn list_apps(self, request: ListAppsRequest) -> CallResult<ListAppsResponse> {
+        let read = self.read_for_apps(request.read).await?;
         let client = self.client();
-        let names = Names::read(&client, Read::Linearizable).await?;
+        let names = Names::read(&client, read).await?;
         let conditions = ENABLING.into_iter().chain([TOKEN_FORMAT]);
         let conditions: Vec<_> = conditions
             .map(|attribute| format!("{}=*", names.actual(attribute)))
@@ -46,16 +52,23 @@ impl Call<'_> {
                 page_token: request.page_token,
                 filter: conditions.join(" or "),
                 kinds: AccountKinds::Services.into(),
+                read: request.read,
                 ..ListAccountsRequest::default()
             })
             .await?
             .value;
-        let exporter = Exporter::new(&client).await?;
-        let converter = Converter::new(&client, exporter).await?;
+        let groups = AppGroups::read(&client, read).await?;
+        let converter = Converter::new(self, groups, read).await?;
+        let mut services = page.accounts.clone();
+        for service in &mut services {
+            names.normalize(&mut service.attributes);
+        }
         let mut apps = Vec::new();
-        for account in &page.accounts {
-            if is_app(account, &names) {
-                apps.push(converter.stored(account).await?);
+        for (account, service) in page.accounts.iter().zip(&services) {
+            if is_client(service) {
+                let mut app = converter.stored(account).await?;
+                app.warnings = warnings::for_stored_app(service, &services);
+                apps.push(app);
             }
         }
         self.at_current_revision(ListAppsResponse {
@@ -65,28 +78,72 @@ impl Call<'_> {
     }
 
     pub(crate) async fn get_app(self, request: GetAppRequest) -> CallResult<App> {
-        let (_, app) = read(&request.name, self).await?;
-        self.at_current_revision(app)
+        let read = self.read_for_apps(request.read).await?;
+        let account = find(&request.name, read, &self.client()).await?;
+        self.at_current_revision(to_app(&account, read, self).await?)
+    }
+
+    pub(crate) async fn get_app_setup(self, request: GetAppSetupRequest) -> CallResult<AppSetup> {
+        let client = self.client();
+        let sso = read_sso(&client).await?;
+        let read = Read::Linearizable;
+        let names = Names::read(&client, read).await?;
+        let mut account = find(&request.app, read, &client).await?;
+        names.normalize(&mut account.attributes);
+        // Only the steps of an M2M app name groups, and all groups are read to find them.
+        let is_m2m = app::App::parse(&to_service(&account)).kind == Kind::Machine;
+        let groups = if is_m2m {
+            AppGroups::read(&client, read).await?
+        } else {
+            AppGroups::default()
+        };
+        let apis = called_apis(&account, read, &names, &client).await?;
+        let setup = Setup {
+            app: &account,
+            apis: &apis,
+            groups: &groups,
+            sso: &sso,
+            ca_file: &request.ca_file,
+        };
+        let described = setup.describe(&request.preset);
+        if !request.preset.is_empty() && described.presets.is_empty() {
+            return Err(with_hints(setup.preset_mismatch(&request.preset)));
+        }
+        self.at_current_revision(described)
     }
 
     pub(crate) async fn create_app(self, request: CreateAppRequest) -> CallResult<App> {
         let id = convert::request_id(&request.request_id)?;
         let earlier = self.service.sso().earlier_change(self.caller, id).await?;
-        let client = self.client();
-        if client.sso().await?.issuer.is_empty() {
-            let why = "apps need single sign-on, which is not set up";
-            return Err(Error::refused(Reason::InvalidSetting, why).into());
-        }
+        read_sso(&self.client()).await?;
         let mut pasted = Pasted::default();
-        let spec = message::new_spec(&request.app.unwrap_or_default(), &mut pasted)?;
-        let request = self.save_request(spec, Intent::Create, request.dry_run, id);
+        let app = request.app.unwrap_or_default();
+        let spec = message::new_spec(&app, &mut pasted).map_err(with_hints)?;
+        let intent = if request.resume {
+            Intent::CreateOrResume
+        } else {
+            Intent::Create
+        };
+        let request = self.save_request(spec, intent, request.dry_run, id);
         self.save_once(request, &pasted, id, earlier).await
     }
 
     pub(crate) async fn update_app(self, request: UpdateAppRequest) -> CallResult<App> {
         let id = convert::request_id(&request.request_id)?;
         let earlier = self.service.sso().earlier_change(self.caller, id).await?;
-        let (account, stored) = read(&request.name, self).await?;
+        let client = self.client();
+        let (mode, account) = if request.add {
+            read_sso(&client).await?;
+            let account = find_account(&client, &AccountName::meant_by(&request.name)).await?;
+            let missing = || with_hints(stored::not_found(&request.name));
+            (Mode::Add, account.ok_or_else(missing)?)
+        } else {
+            (
+                Mode::Replace,
+                find(&request.name, Read::Linearizable, &client).await?,
+            )
+        };
+        let stored = to_app(&account, Read::Linearizable, self).await?;
         // A retry has the etag from before its own change.
         let etag = match earlier {
             Some(_) => None,
@@ -95,10 +152,11 @@ impl Call<'_> {
         let patch = request.app.unwrap_or_default();
         let mask = request.update_mask.unwrap_or_default().paths;
         let mut pasted = Pasted::default();
-        let spec = message::patch_spec(&stored, &patch, &mask, &mut pasted)?;
+        let spec =
+            message::patch_spec(&stored, &patch, &mask, mode, &mut pasted).map_err(with_hints)?;
         let request = Request {
             etag,
-            ..self.save_request(spec, Intent::Modify(Mode::Replace), request.dry_run, id)
+            ..self.save_request(spec, Intent::Modify(mode), request.dry_run, id)
         };
         self.save_once(request, &pasted, id, earlier).await
     }
@@ -171,12 +229,24 @@ impl Call<'_> {
         self.at_current_revision(ListAppPresetsResponse { presets })
     }
 
+    /// Waits until this server's state is as recent as `options` require. Returns the consistency
+    /// for the call's other reads.
+    async fn read_for_apps(self, options: Option<ReadOptions>) -> Result<Read, CallError> {
+        let consistency = convert::consistency(options)?;
+        if matches!(consistency, ReadConsistency::Linearizable) {
+            return Ok(Read::Linearizable);
+        }
+        let objects = self.service.objects();
+        objects.attributes(self.caller, consistency).await?;
+        Ok(Read::Stale)
+    }
+
     async fn change_icon(self, app: &str, image: Vec<u8>) -> CallResult<()> {
         let permissions = self.service.permissions();
         permissions
             .authorize_admin(self.caller, "changing an app")
             .await?;
-        let app_id = find(app, &self.client()).await?.id;
+        let app_id = find(app, Read::Linearizable, &self.client()).await?.id;
         let request = ChangeSsoRequest {
             app_icon: Some(AppIcon { app_id, image }),
             ..ChangeSsoRequest::default()
@@ -205,13 +275,18 @@ impl Call<'_> {
         id: Option<RequestId>,
         earlier: Option<AtRevision<ObjectChangeSummary>>,
     ) -> CallResult<App> {
-        let spec = request.spec.clone();
+        let mode = match request.intent {
+            Intent::Create => Mode::Replace,
+            Intent::CreateOrResume => Mode::Add,
+            Intent::Modify(mode) => mode,
+        };
+        let repeated = Request::new(request.spec.clone(), Intent::Modify(mode), true);
         let app = match earlier {
-            Some(earlier) => answer_retry(spec, &earlier.value, pasted, self).await?,
+            Some(earlier) => answer_retry(repeated, &earlier.value, pasted, self).await?,
             None => match execute(request, pasted, self).await {
                 Ok(app) => app,
                 Err(failure) => match self.service.sso().earlier_change(self.caller, id).await {
-                    Ok(Some(other)) => answer_retry(spec, &other.value, pasted, self).await?,
+                    Ok(Some(other)) => answer_retry(repeated, &other.value, pasted, self).await?,
                     Ok(None) | Err(_) => return Err(failure),
                 },
             },
@@ -223,7 +298,7 @@ impl Call<'_> {
 async fn execute(request: Request, pasted: &Pasted, call: Call<'_>) -> Result<App, CallError> {
     let client = call.client();
     let dry_run = request.dry_run;
-    let saved = save(request, &client, pasted).await?;
+    let saved = save(request, &client, pasted).await.map_err(with_hints)?;
     let mut plan = describe(&saved.plan);
     let mut app = if dry_run {
         let draft = Draft::default();
@@ -231,8 +306,8 @@ async fn execute(request: Request, pasted: &Pasted, call: Call<'_>) -> Result<Ap
         if !draft.is_too_large() {
             plan.access = Some(client.preview_access(&draft).await?);
         }
-        let exporter = Exporter::new(&client).await?;
-        let converter = Converter::new(&client, exporter).await?;
+        let groups = AppGroups::read(&client, Read::Linearizable).await?;
+        let converter = Converter::new(call, groups, Read::Linearizable).await?;
         converter.planned(&saved).await?
     } else {
         read(&saved.account.id, call).await?.1
@@ -241,9 +316,9 @@ async fn execute(request: Request, pasted: &Pasted, call: Call<'_>) -> Result<Ap
     Ok(app)
 }
 
-/// Returns the app to the retry of a request that has made `change`.
+/// Returns the app to the retry of a request that has made `change`. `repeated` is a dry run of it.
 async fn answer_retry(
-    spec: CheckedSpec,
+    repeated: Request,
     change: &ObjectChangeSummary,
     pasted: &Pasted,
     call: Call<'_>,
@@ -252,14 +327,13 @@ async fn answer_retry(
         return Err(reused().into());
     }
     let (account, app) = read(&change.id.to_string(), call).await?;
-    if app.name != spec.name {
+    if app.name != repeated.spec.name {
         return Err(reused().into());
     }
     // If the app is as that request has left it, the same request has nothing left to do.
     if account.etag == change.version.etag() {
-        let request = Request::new(spec, Intent::Modify(Mode::Replace), true);
         let client = call.client();
-        if save(request, &client, pasted).await?.plan.effect() != Effect::Unchanged {
+        if save(repeated, &client, pasted).await?.plan.effect() != Effect::Unchanged {
             return Err(reused().into());
         }
     }
@@ -303,36 +377,70 @@ fn check_etag(expected: &str, app: &App, account: Account) -> Result<Option<Stri
     }
 }
 
+/// Converts an error, with what the command line needs for its exit code and hints. The JSON API
+/// leaves out metadata that begins with `cli_`.
+fn with_hints(error: Error) -> CallError {
+    let cause = match error.kind {
+        ErrorKind::Invalid => "usage",
+        ErrorKind::Input => "input",
+        ErrorKind::NoProvider => "no_provider",
+        ErrorKind::NotFound(_)
+        | ErrorKind::Refused(_)
+        | ErrorKind::InvalidLine
+        | ErrorKind::KindDiffers
+        | ErrorKind::Truncated
+        | ErrorKind::Unreadable
+        | ErrorKind::Unreachable
+        | ErrorKind::PartlyDone
+        | ErrorKind::Fault
+        | ErrorKind::Request(_) => "",
+    };
+    let hints = error.hints.join("\n");
+    CallError::from(error).with_metadata([("cli_cause", cause.to_owned()), ("cli_hints", hints)])
+}
+
+/// Reads the configuration of single sign-on. Fails if it is not set up.
+async fn read_sso(client: &Client) -> Result<SsoConfiguration, CallError> {
+    require_issuer(client.sso().await?).map_err(with_hints)
+}
+
 /// Reads an app by its name or ID.
 async fn read(name: &str, call: Call<'_>) -> Result<(Account, App), CallError> {
-    let client = call.client();
-    let account = find(name, &client).await?;
-    let exporter = Exporter::with_groups(read_groups(&account, call).await?);
-    let converter = Converter::new(&client, exporter).await?;
-    let app = converter.stored(&account).await?;
+    let account = find(name, Read::Linearizable, &call.client()).await?;
+    let app = to_app(&account, Read::Linearizable, call).await?;
     Ok((account, app))
 }
 
-async fn read_groups(app: &Account, call: Call<'_>) -> Result<AppGroups, CallError> {
+async fn to_app(account: &Account, read: Read, call: Call<'_>) -> Result<App, CallError> {
     // This call may have changed the groups since it was authenticated.
     let caller = call.caller.clone().after_request();
-    let objects = call.service.objects();
-    let reader = objects
-        .reader(&caller, ReadConsistency::Linearizable)
-        .await?;
-    Ok(AppGroups::search(app, &reader).await?)
+    let consistency = if read == Read::Stale {
+        ReadConsistency::Stale
+    } else {
+        ReadConsistency::Linearizable
+    };
+    let groups = {
+        let objects = call.service.objects();
+        let reader = objects.reader(&caller, consistency).await?;
+        AppGroups::search(account, &reader).await?
+    };
+    let converter = Converter::new(call, groups, read).await?;
+    Ok(converter.stored(account).await?)
 }
 
-async fn find(name: &str, client: &Client) -> Result<Account> {
-    let names = Names::read(client, Read::Linearizable).await?;
-    let account = find_account(client, &AccountName::meant_by(name)).await?;
-    account
-        .filter(|account| is_app(account, &names))
-        .ok_or_else(|| stored::not_found(name))
-}
-
-fn is_app(account: &Account, names: &Names) -> bool {
-    let mut account = account.clone();
-    names.normalize(&mut account.attributes);
-    is_client(&account)
+async fn find(name: &str, read: Read, client: &Client) -> Result<Account, CallError> {
+    let names = Names::read(client, read).await?;
+    let account = match client.get_account(&AccountName::meant_by(name), read).await {
+        Err(quorid_api::Error::Rejected(why)) if why.code == Code::NotFound => {
+            return Err(stored::not_found(name).into());
+        }
+        other => other?,
+    };
+    let mut normalized = account.clone();
+    names.normalize(&mut normalized.attributes);
+    if is_client(&normalized) {
+        return Ok(account);
+    }
+    let error = with_hints(stored::not_found(name));
+    Err(error.with_metadata([("cli_cause", "usage".to_owned())]))
 }

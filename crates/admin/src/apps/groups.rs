@@ -36,27 +36,6 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// Parses the option `--scope NAME[=GROUP]`.
-    pub(crate) fn parse_scope(text: &str) -> Result<Self, &'static str> {
-        if text.contains('=') {
-            return Self::parse_role(text);
-        }
-        Ok(Self {
-            name: text.to_owned(),
-            groups: Vec::new(),
-        })
-    }
-
-    /// Parses the option `--role NAME=GROUP`.
-    pub(crate) fn parse_role(text: &str) -> Result<Self, &'static str> {
-        let pair = text.split_once('=').filter(|(_, group)| !group.is_empty());
-        let (name, group) = pair.ok_or("write it as NAME=GROUP")?;
-        Ok(Self {
-            name: name.to_owned(),
-            groups: vec![group.to_owned()],
-        })
-    }
-
     /// Deserializes a table in a file that maps each scope or role to its groups.
     pub fn table<'de, D: Deserializer<'de>>(
         deserializer: D,
@@ -119,7 +98,7 @@ impl Grants {
 }
 
 /// The groups that have access to apps, or grant scopes and roles.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct AppGroups(Vec<Group>);
 
 impl AppGroups {

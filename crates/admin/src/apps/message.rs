@@ -11,7 +11,10 @@ use prost_reflect::{
 use quorid_api::proto::App;
 use serde_json::{Map, Value as Json, json};
 
-use super::spec::{AppSpec, CheckedSpec};
+use super::{
+    plan::Mode,
+    spec::{AppSpec, CheckedSpec},
+};
 use crate::{Error, Pasted, Result, convert::free_json, methods::DESCRIPTORS};
 
 /// The options of an app that have a value, by the names of their fields.
@@ -40,11 +43,13 @@ pub(super) fn new_spec(app: &App, pasted: &mut Pasted) -> Result<CheckedSpec> {
 
 /// The spec that replaces the fields in `mask` by those of `patch`.
 ///
-/// It leaves out the fields that are equal in `stored`, so that they stay exactly as they are.
+/// It leaves out the fields that are equal in `stored`, so that they stay exactly as they are. With
+/// [`Mode::Add`], the fields are read like those of a new app.
 pub(super) fn patch_spec(
     stored: &App,
     patch: &App,
     mask: &[String],
+    mode: Mode,
     pasted: &mut Pasted,
 ) -> Result<CheckedSpec> {
     if !patch.name.is_empty() && !patch.name.eq_ignore_ascii_case(&stored.name) {
@@ -72,7 +77,7 @@ pub(super) fn patch_spec(
             Some(value) => cleared.insert(key.clone(), value.clone()),
         };
     }
-    if !SOURCES.iter().any(|key| new.contains_key(*key)) {
+    if mode != Mode::Add && !SOURCES.iter().any(|key| new.contains_key(*key)) {
         drop_unchanged(&mut new, &old);
     } else if let Some(url) = old.get("url")
         && new.contains_key("preset")
@@ -80,12 +85,18 @@ pub(super) fn patch_spec(
     {
         new.entry("url").or_insert(url.clone());
     }
-    for options in [&mut new, &mut cleared] {
-        options.insert("name".to_owned(), json!(stored.name));
-        // Otherwise, the preset with the app's name would apply.
-        if !options.contains_key("document") {
-            options.entry("preset").or_insert(json!(""));
-        }
+    let has_spelling = mode == Mode::Add && !patch.name.is_empty();
+    let name = if has_spelling {
+        &patch.name
+    } else {
+        &stored.name
+    };
+    new.insert("name".to_owned(), json!(name));
+    cleared.insert("name".to_owned(), json!(stored.name));
+    // Otherwise, the preset with the app's name would apply.
+    cleared.insert("preset".to_owned(), json!(""));
+    if mode != Mode::Add && !new.contains_key("document") {
+        new.entry("preset").or_insert(json!(""));
     }
     let mut spec = check(new, pasted)?;
     for (attribute, _) in check(cleared, pasted)?.attributes {
@@ -235,7 +246,8 @@ mod tests {
 
     fn patched(patch: &App, mask: &[&str]) -> CheckedSpec {
         let mask: Vec<_> = mask.iter().map(ToString::to_string).collect();
-        patch_spec(&app(wiki()), patch, &mask, &mut Pasted::default()).expect("valid")
+        let pasted = &mut Pasted::default();
+        patch_spec(&app(wiki()), patch, &mask, Mode::Replace, pasted).expect("valid")
     }
 
     #[test]

@@ -113,19 +113,26 @@ impl Source {
         Err(Error::invalid(why).hint("--document https://app.example.org/client.json"))
     }
 
+    fn context(&self) -> String {
+        format!("cannot use the metadata document {}", self.url)
+    }
+
+    /// Fetches the document's text from its URL.
+    pub async fn fetch(&self, files: &dyn Files) -> Result<String> {
+        let context = self.context();
+        let body = files.fetch(&self.url).await;
+        let body = body.map_err(|error| error.context(&context))?;
+        read_text(body.as_slice()).map_err(|why| Error::input(format!("{context}: {why}")))
+    }
+
     /// Fetches or reads the document. `has_key` tells whether the app gets or has a client key.
     pub async fn read(&self, has_key: bool, files: &dyn Files) -> Result<Document> {
-        let context = format!("cannot use the metadata document {}", self.url);
+        let context = self.context();
         let text = match &self.file {
             Some(file) => files
                 .read(file)
                 .map_err(|why| Error::input(format!("cannot read `{}`: {why}", file.display())))?,
-            None => {
-                let body = files.fetch(&self.url).await;
-                let body = body.map_err(|error| error.context(&context))?;
-                read_text(body.as_slice())
-                    .map_err(|why| Error::input(format!("{context}: {why}")))?
-            }
+            None => self.fetch(files).await?,
         };
         Document::parse(&self.url, &text, has_key).map_err(|why| {
             let needs_key = [DocumentError::NeedsKey, DocumentError::ForeignKeys].contains(&why);

@@ -60,7 +60,7 @@ use crate::{
 /// replaces them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// The requested values are added to those that the app has.
+    /// The requested values are added to those that the app has. An empty list clears them.
     Add,
     /// The requested values replace those that the app has.
     Replace,

@@ -7,39 +7,54 @@ use quorid_api::{
     proto::{App, AppKind},
 };
 use quorid_directory::{
-    Schema,
+    FeatureLevel, REDIRECT_PATTERN, Schema,
     app::{self, Kind},
+    client::{self, AddressKind},
 };
 
 use super::{
     attribute::{APP_ADDRESS, CLIENT_KEY},
     export::Exporter,
+    groups::AppGroups,
+    keys::fingerprint,
     message,
     plan::Saved,
     spec::{AppSpec, Flags},
     stored::{called_apis, client_id, to_service, values},
+    warnings,
 };
 use crate::{
     Result,
+    call::Call,
     document::app_attributes,
     model::{names::Names, schema},
+    status::CallError,
 };
 
 /// Directory data that the conversion needs.
-pub(super) struct Converter<'a> {
-    client: &'a Client,
+pub(super) struct Converter {
+    client: Client,
+    read: Read,
+    level: FeatureLevel,
     names: Names,
     schema: Schema,
     exporter: Exporter,
 }
 
-impl<'a> Converter<'a> {
-    pub(super) async fn new(client: &'a Client, exporter: Exporter) -> Result<Self> {
+impl Converter {
+    pub(super) async fn new(
+        call: Call<'_>,
+        groups: AppGroups,
+        read: Read,
+    ) -> Result<Self, CallError> {
+        let client = call.client();
         Ok(Self {
+            read,
+            level: call.service.level()?,
+            names: Names::read(&client, read).await?,
+            schema: schema::read(&client, read).await?,
+            exporter: Exporter::with_groups(groups),
             client,
-            names: Names::read(client, Read::Linearizable).await?,
-            schema: schema::read(client, Read::Linearizable).await?,
-            exporter,
         })
     }
 
@@ -70,7 +85,7 @@ impl<'a> Converter<'a> {
     async fn convert(&self, account: &Account, adjust: impl FnOnce(&mut AppSpec)) -> Result<App> {
         let mut normalized = account.clone();
         self.names.normalize(&mut normalized.attributes);
-        let apis = called_apis(&normalized, Read::Linearizable, &self.names, self.client).await?;
+        let apis = called_apis(&normalized, self.read, &self.names, &self.client).await?;
         let service = to_service(&normalized);
         let mut spec = self.exporter.spec(&normalized, &apis);
         // Unlike an export, the message also has the options that are off.
@@ -89,8 +104,21 @@ impl<'a> Converter<'a> {
             Kind::Api => AppKind::Api,
             Kind::Machine => AppKind::M2m,
         };
+        let keys = values(&normalized, CLIENT_KEY);
+        let flows = client::flows(&service, self.level);
+        let tried = |kind: AddressKind| {
+            kind.pending_addresses(&service)
+                .map(str::to_owned)
+                .collect()
+        };
         Ok(App {
-            keys: values(&normalized, CLIENT_KEY).to_vec(),
+            keys: keys.to_vec(),
+            key_fingerprints: keys.iter().map(|key| fingerprint(key)).collect(),
+            allowed_flows: flows.map(|flow| flow.as_str().to_owned()).collect(),
+            redirect_patterns: service.texts(REDIRECT_PATTERN).map(str::to_owned).collect(),
+            tried_redirect_uris: tried(AddressKind::Login),
+            tried_logout_uris: tried(AddressKind::Logout),
+            warnings: warnings::for_stored_app(&normalized, &[]),
             id: account.id.clone(),
             kind: kind.into(),
             client_id: client_id(&normalized).to_owned(),

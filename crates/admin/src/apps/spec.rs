@@ -1,4 +1,4 @@
-//! Requested properties of an app, from options, a file or a form, and their checks.
+//! Requested properties of an app, from a request, a file or a form, and their checks.
 //!
 //! [`AppSpec`] is the raw input. [`AppSpec::check`] validates it without reading the directory, and
 //! returns a [`CheckedSpec`], in which most properties are attributes of the app's service account.
@@ -9,18 +9,12 @@ mod tokens;
 
 use std::{collections::HashSet, mem::take, path::PathBuf};
 
-use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_api::Password;
 use quorid_directory::{
-    ALLOWS_REGISTRATION, ASKS_CONSENT, AttributeSyntax, PUBLIC_CLIENT,
-    access::GROUPS,
-    app_options::{
-        Protocols,
-        heading::{APIS, CLAIMS, CLIENT_IDS, SAML},
-    },
-    client::Flow,
+    ALLOWS_REGISTRATION, ASKS_CONSENT, AttributeSyntax, PUBLIC_CLIENT, access::GROUPS,
+    app_options::Protocols,
 };
-use quorid_presets::{PRESETS, SAML_PRESETS, SsoAppPreset, is_plain_name, plain_address};
+use quorid_presets::{PRESETS, SsoAppPreset, is_plain_name, plain_address};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::tokens::claim_name;
@@ -36,8 +30,9 @@ use super::{
 };
 use crate::{Error, Files, Result, model::entry::Attributes};
 
-/// Requested properties of a single sign-on app, from options or from a file. Omitted properties stay unchanged.
-#[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+/// Requested properties of a single sign-on app, from a request or a file. Omitted properties stay
+/// unchanged.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[cfg_attr(
     test,
     derive(schemars::JsonSchema),
@@ -46,66 +41,53 @@ use crate::{Error, Files, Result, model::entry::Attributes};
 )]
 // `remote` makes the derived code inherent functions, which `flags.rs` wraps.
 #[serde(remote = "Self", deny_unknown_fields)]
-#[allow(rustdoc::bare_urls, reason = "the comments are also the help")]
+#[allow(
+    rustdoc::bare_urls,
+    reason = "the comments are also in the JSON Schema"
+)]
 pub struct AppSpec {
     /// Name of the app, which becomes its client ID
     pub name: String,
     /// Use the redirect URIs and settings of this app from the catalog [default: the preset with
     /// the app's name, if any]
-    #[arg(long, hide_possible_values = false, value_parser = preset_names())]
     pub preset: Option<String>,
     /// URL where users open the app, such as https://git.example.org
-    #[arg(long)]
     pub url: Option<String>,
     /// URI that the browser is redirected to after login; may be repeated
-    #[arg(long = "redirect-uri", value_name = "URI")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub redirect_uris: Vec<String>,
     /// URI that the browser is redirected to after logout; may be repeated
-    #[arg(long = "logout-uri", value_name = "URI")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logout_uris: Vec<String>,
     /// Back-channel logout URL, where the app is notified that a user's session has ended
-    #[arg(long = "backchannel-logout", value_name = "URL")]
     pub logout_notice_address: Option<String>,
     /// Group whose members have access to the app; may be repeated. A new app needs this option
     /// or --everybody
-    #[arg(long = "group", value_name = "GROUP_NAME")]
     pub groups: Option<Vec<String>>,
     /// Give everyone access to the app, not just the members of its assigned groups
-    #[arg(long, action = ArgAction::SetTrue, conflicts_with = "groups")]
     pub everybody: Option<bool>,
     /// Allow only these flows; may be repeated [default: authorization_code and refresh_token
     /// with a redirect URI, otherwise client_credentials and token_exchange]
-    #[arg(long = "flow", value_name = "FLOW", hide_possible_values = false, value_parser = Flow::ALL.map(Flow::as_str))]
     pub flows: Option<Vec<String>>,
     /// The boolean options, each under its own key.
-    #[arg(skip)]
     #[serde(flatten, skip_deserializing)]
     #[cfg_attr(test, schemars(skip))]
     pub flags: Flags,
     /// App name shown to users [default: the name of the preset]
-    #[arg(long, value_name = "TEXT")]
     pub display_name: Option<String>,
     /// Lifetime of the app's ID tokens, from 1m to 24h [default: 1h, or the preset's value]
-    #[arg(long, value_name = "TIME")]
     pub id_token_lifetime: Option<String>,
     /// Lifetime of access tokens that are issued to this client or for this API, from 1m to 24h
     /// [default: 10m]
-    #[arg(long, value_name = "TIME")]
     pub access_token_lifetime: Option<String>,
     /// How long tokens can be refreshed after login, such as 8h or 90d [default: no limit while the
     /// tokens are in use]
-    #[arg(long, value_name = "TIME")]
     pub refresh_token_lifetime: Option<String>,
     /// Signing algorithm for the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API without a redirect URI]
-    #[arg(long, value_name = "NAME")]
     pub signing_algorithm: Option<String>,
     /// Register an API with this URL, which is the audience of its tokens
-    #[arg(long, value_name = "URL", help_heading = APIS)]
     pub api: Option<String>,
     /// API scope to grant to the members of a group; may be repeated
-    #[arg(long = "scope", value_name = "NAME[=GROUP]", value_parser = Grant::parse_scope, help_heading = APIS)]
     #[serde(
         default,
         deserialize_with = "Grant::table",
@@ -118,23 +100,17 @@ pub struct AppSpec {
     )]
     pub scopes: Option<Vec<Grant>>,
     /// Name of an API that the app or M2M app can request tokens for; may be repeated
-    #[arg(long, value_name = "API", help_heading = APIS)]
     pub calls: Option<Vec<String>>,
     /// PEM file or JSON Web Key Set with public keys (RSA or P-256) to use instead of a client
     /// secret; may be repeated
-    // Otherwise, clap would quote a pasted key as an unknown option.
-    #[arg(long = "client-key", value_name = "FILE", allow_hyphen_values = true, help_heading = APIS)]
     pub keys: Option<Vec<PathBuf>>,
     /// URL where the client publishes its keys (jwks_uri); the servers fetch them and pick up
     /// rotated keys
-    #[arg(long = "client-keys-url", value_name = "URL", help_heading = APIS)]
     pub keys_url: Option<String>,
     /// Instead of a client secret, accept tokens that this identity provider issues for this exact
     /// subject; may be repeated
-    #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
     pub workloads: Option<Vec<String>>,
     /// Value of the `roles` claim for a group's members; may be repeated
-    #[arg(long = "role", value_name = "NAME=GROUP", value_parser = Grant::parse_role, help_heading = CLAIMS)]
     #[serde(
         default,
         deserialize_with = "Grant::table",
@@ -147,7 +123,6 @@ pub struct AppSpec {
     )]
     pub roles: Option<Vec<Grant>>,
     /// Claim that contains an attribute's value; may be repeated
-    #[arg(long = "claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
     #[serde(
         default,
         deserialize_with = "tokens::claim_table",
@@ -160,7 +135,6 @@ pub struct AppSpec {
     )]
     pub claims: Option<Vec<String>>,
     /// Like --claim, but for an attribute that is normally visible only to staff
-    #[arg(long = "staff-claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
     #[serde(
         default,
         deserialize_with = "tokens::claim_table",
@@ -174,75 +148,51 @@ pub struct AppSpec {
     pub staff_claims: Option<Vec<String>>,
     /// Add a claim with a custom name, a nested path or a constant value, such as
     /// 'realm_access.roles={roles}'; may be repeated
-    #[arg(long = "map-claim", value_name = "NAME=VALUE", help_heading = CLAIMS)]
     pub mapped_claims: Option<Vec<String>>,
     /// Send only the groups whose names match, such as 'git-*'; may be repeated [default: all]
-    #[arg(long, value_name = "PATTERN", help_heading = CLAIMS)]
     pub group_filter: Option<Vec<String>>,
     /// Value of the `sub` claim: id, mail, login_name or former_subject [default: id]
-    #[arg(long, value_name = "ATTRIBUTE", help_heading = CLAIMS)]
     pub subject: Option<String>,
     /// Additional client ID, such as one that is hardcoded in an app; may be repeated
-    #[arg(long = "client-id", value_name = "ID", help_heading = CLIENT_IDS)]
     pub client_ids: Option<Vec<String>>,
     /// Copy the name, redirect URIs and keys from this client ID metadata document; the URL becomes
     /// a client ID
-    #[arg(long, value_name = "URL", help_heading = CLIENT_IDS)]
     pub document: Option<String>,
     /// Read the metadata document from this file instead of fetching it
-    #[arg(long, value_name = "FILE", help_heading = CLIENT_IDS)]
     pub document_file: Option<PathBuf>,
     /// Register a SAML app from its metadata file
-    #[arg(long, value_name = "FILE", help_heading = SAML)]
     pub metadata: Option<PathBuf>,
     /// Entity ID of a SAML app that has no metadata; pass its assertion consumer service (ACS) URL
     /// with --redirect-uri
-    #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_entity: Option<String>,
     /// SAML attribute to send instead of the default attributes, such as 'mail={email}'; may be
     /// repeated
-    #[arg(long = "saml-attribute", value_name = "NAME=VALUE", help_heading = SAML)]
     pub saml_attributes: Option<Vec<String>>,
     /// ID of the signing key for this app [default: the oldest]
-    #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_key: Option<String>,
     /// Your organization's domain, to publish as the scope in Quorid's metadata for this app. The
     /// app then receives eduPersonPrincipalName and subject-id
-    #[arg(long, value_name = "DOMAIN", help_heading = SAML)]
     pub saml_scope: Option<String>,
     /// RelayState for logins started from the Apps page
-    #[arg(long, value_name = "TEXT", help_heading = SAML)]
     pub saml_relay_state: Option<String>,
     /// Your tenant ID in the app, such as an AWS account number; used by SAML presets
-    #[arg(long, value_name = "NAME", help_heading = SAML)]
     pub tenant: Option<String>,
     /// File containing the client secret, at least 32 random characters long. If omitted, a secret
     /// is generated
-    #[arg(skip)]
     pub secret_file: Option<PathBuf>,
     /// Number of client secrets that the app may have if the file sets `whole` and the app has no
     /// secret_file [default: 1, or 0 if the app needs none]
-    #[arg(skip)]
     pub secret_count: Option<usize>,
     /// The content of `secret_file`.
-    #[arg(skip)]
     #[serde(skip)]
     pub secret: Option<Password>,
     /// Whether the entry is from an export of version 0.3, which wrote `groups = []` for an open
     /// app.
-    #[arg(skip)]
     #[serde(skip)]
     pub is_legacy_export: bool,
     /// Additional attributes, such as needs_second_factor
-    #[arg(skip)]
     #[serde(default, skip_serializing_if = "Attributes::is_empty")]
     pub attributes: Attributes,
-}
-
-/// The values of the option `--preset`.
-pub fn preset_names() -> PossibleValuesParser {
-    let saml_names = SAML_PRESETS.iter().map(|preset| preset.name);
-    PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name).chain(saml_names))
 }
 
 /// Checked properties of an app.

@@ -20,7 +20,7 @@ use crate::{Result, model::names::Names};
 
 /// Warns about conflicts that were possible below feature level 14: an app that is also an identity
 /// provider, or whose name is another app's client ID.
-pub fn for_stored_app(app: &Account, services: &[Account]) -> Vec<String> {
+pub(super) fn for_stored_app(app: &Account, services: &[Account]) -> Vec<String> {
     let name = &app.login_name;
     let mut warnings = Vec::new();
     if is_provider(&to_service(app)) {

@@ -5,8 +5,8 @@
 //! and M2M apps, which only call APIs. The client ID of each is its username or an alias.
 
 mod add;
+mod api;
 mod apply;
-mod flags;
 mod icon;
 mod preview;
 mod secret;
@@ -16,32 +16,19 @@ use std::process::ExitCode;
 
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
-use clap::{Args, Subcommand};
-use futures_util::TryStreamExt as _;
+use clap::{Arg, ArgAction, Args, Subcommand};
 use icon::IconArgs;
 use preview::PreviewArgs;
-use quorid_admin::{
-    apps::{
-        groups::AppGroups,
-        plan::{Intent, Mode},
-        stored,
-        stored::find,
-        warnings,
-    },
-    model::names::Names,
-};
-use quorid_api::{AccountKinds, DeleteAccount, Read};
-use quorid_lab::table::TextColumn;
+use quorid_api::{AccountName, DeleteAccount, Read, proto::DeleteAppRequest};
+use quorid_presets::{PRESETS, SAML_PRESETS};
 use secret::SecretArgs;
 use show::ShowAppArgs;
 
 use crate::shared::{
-    app::record::{AppRecord, feature_level},
     consistency::ConsistencyOptions,
     context::Context,
     errors::CommandResult,
     options::ConnectionOptions,
-    record::if_empty,
     run::{ClientArgs, client},
 };
 
@@ -64,7 +51,7 @@ Examples:
   quorid app modify wiki --everybody         grants access to everyone, not just the app's groups
   quorid app modify wiki --calls billing --role admin=engineers --claim dept=department
 
-List options, such as --group and --redirect-uri, add to the app's current values.";
+List options, such as --group and --redirect-uri, add to the app's current values. '' clears an option, and --pkce=false turns one off.";
 
 const APPLY_EXAMPLES: &str = "\
 Examples:
@@ -128,10 +115,10 @@ To rotate a client secret without downtime, add a new one, configure the app wit
 #[derive(Debug, Subcommand)]
 pub(crate) enum AppCommand {
     /// Registers an app, API or M2M app, and prints its settings
-    #[command(after_help = CREATE_EXAMPLES)]
+    #[command(after_help = create_help(), disable_help_flag = true, arg = compact_help())]
     Create(Box<ClientArgs<AddAppArgs>>),
     /// Modifies an app, an API or an M2M app
-    #[command(after_help = MODIFY_EXAMPLES)]
+    #[command(after_help = MODIFY_EXAMPLES, disable_help_flag = true, arg = compact_help())]
     Modify(Box<ClientArgs<AddAppArgs>>),
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
@@ -165,17 +152,31 @@ pub(crate) struct RemoveAppArgs {
     dry_run: bool,
 }
 
+/// A `--help` without blank lines between the options, so that the common ones fit on one screen.
+fn compact_help() -> Arg {
+    Arg::new("help")
+        .short('h')
+        .long("help")
+        .help("Print help")
+        .action(ArgAction::HelpShort)
+        .help_heading(None::<&str>)
+        .display_order(999)
+}
+
+fn create_help() -> String {
+    let oidc = PRESETS.iter().map(|preset| preset.name);
+    let saml = SAML_PRESETS.iter().map(|preset| preset.name);
+    let presets: Vec<_> = oidc.chain(saml).collect();
+    format!("{CREATE_EXAMPLES}\n\nPresets: {}.", presets.join(", "))
+}
+
 impl AppCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Create(command) => client(outer, *command, async |args, context| {
-                add::run(args, Intent::CreateOrResume, context).await
-            }),
-            Self::Modify(command) => client(outer, *command, async |args, context| {
-                add::run(args, Intent::Modify(Mode::Add), context).await
-            }),
+            Self::Create(command) => client(outer, *command, add::create),
+            Self::Modify(command) => client(outer, *command, add::modify),
             Self::Apply(command) => client(outer, command, apply::run),
-            Self::List(command) => client(outer, command, list),
+            Self::List(command) => client(outer, command, show::list),
             Self::Show(command) => client(outer, command, show::run),
             Self::Preview(command) => client(outer, command, preview::run),
             Self::Icon(command) => client(outer, command, icon::run),
@@ -185,46 +186,20 @@ impl AppCommand {
     }
 }
 
-/// Columns of `quorid app list`.
-const COLUMNS: &[TextColumn<AppRecord>] = &[
-    ("name", |app| app.name.clone()),
-    ("display name", |app| {
-        if_empty(&app.display_name, "-").into()
-    }),
-    ("address", |app| {
-        if_empty(&app.address, if_empty(&app.api, "-")).into()
-    }),
-    ("assigned to", AppRecord::open_to),
-];
-
-async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
-    let read = read.read(context)?;
-    let access = AppGroups::read(&context.client, read).await?;
-    let names = Names::read(&context.client, read).await?;
-    let services = context.client.accounts_of(AccountKinds::Services, "", read);
-    let mut services: Vec<_> = services.try_collect().await?;
-    for service in &mut services {
-        names.normalize(&mut service.attributes);
-    }
-    // Only the service accounts that are apps, APIs or M2M apps are listed.
-    let apps = services.iter().filter(|service| stored::is_client(service));
-    for app in apps.clone() {
-        context
-            .out
-            .warn_all(warnings::for_stored_app(app, &services));
-    }
-    let level = feature_level(&context.client).await;
-    let apps = apps.map(|app| AppRecord::new(app.clone(), &access, &services, level));
-    context.out.rows(&apps.collect::<Vec<_>>(), COLUMNS)
-}
-
 async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {
-    let account = find(&args.name, Read::Linearizable, &context.client).await?;
-    context
-        .out
-        .warn_all(warnings::for_stored_app(&account, &[]));
-    let client = context.client(args.dry_run);
-    let removal = DeleteAccount::of(stored::account_name(&account));
-    client.delete_account(removal).await?;
-    context.report_deletion(&account.login_name, args.dry_run)
+    let app = api::get(&args.name, Read::Linearizable, context).await?;
+    context.out.warn_all(&app.warnings);
+    let request = DeleteAppRequest {
+        name: app.id.clone(),
+        dry_run: args.dry_run,
+        ..DeleteAppRequest::default()
+    };
+    context.client.call(request).await?;
+    if args.dry_run {
+        // This sends nothing. The draft's effects on access are printed after the command.
+        let drafting = context.client(true).unvalidated();
+        let deletion = DeleteAccount::of(AccountName::meant_by(&app.id));
+        drafting.delete_account(deletion).await?;
+    }
+    context.report_deletion(&app.name, args.dry_run)
 }

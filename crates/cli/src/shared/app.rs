@@ -1,8 +1,4 @@
 //! Text and JSON output for apps, APIs and M2M apps.
 
-pub(crate) mod machine;
-pub(crate) mod record;
-pub(crate) mod saml;
-pub(crate) mod secrets;
-pub(crate) mod settings;
-pub(crate) mod snippet;
+pub(crate) mod outcome;
+pub(crate) mod setup;

@@ -17,7 +17,7 @@ use quorid_formats::text::read_text;
 use serde_json::{Value, json};
 
 use crate::shared::{
-    app::settings::{change_lines, report_failure},
+    app::outcome::{change_lines, report_failure},
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     files::LocalFiles,

@@ -1,11 +1,11 @@
 //! The options of apps, APIs and M2M apps: one row for each attribute that admins set on them.
 //!
-//! The rules and the console's forms read this table. A row with a [`Flag`] also defines a
-//! command-line option, a key in files and exports, a line of `quorid app show`, and their entries
-//! in the reference.
+//! The rules and the console's forms read this table. A row with a [`Flag`] also defines a key in
+//! files and exports, and connects it to the field of `App` with that name.
 //!
 //! To add a boolean option, give it a row in `model/schema/builtin.rs`, a constant in
-//! `model/schema/numbers.rs` and a row here. Then run `make surface reference`.
+//! `model/schema/numbers.rs`, a row here, and a field with `ui` in `apps.proto`. Then run
+//! `make surface reference`.
 
 use super::app::{Kind, Protocol};
 use crate::model::schema::{
@@ -40,7 +40,7 @@ pub struct AppOption {
     pub hint: &'static str,
     /// Labels for `false` and `true`, if it is boolean.
     pub choices: Option<[&'static str; 2]>,
-    /// Its names on the command line and in files, if it is boolean and has a key of its own.
+    /// Its key in files and in the API, if it is boolean and has one.
     pub flag: Option<Flag>,
 }
 
@@ -52,31 +52,13 @@ impl AppOption {
     }
 }
 
-/// A boolean option on the command line and in files.
+/// A boolean option in files and in the message `App`.
 #[derive(Debug, Clone, Copy)]
 pub struct Flag {
-    /// Key in files and in JSON output. With hyphens, it is the command-line option.
+    /// Key in files, which is also the name of the field.
     pub key: &'static str,
-    /// Label in the text output of `quorid app show`.
-    pub title: &'static str,
-    /// Description in `--help` and in the JSON Schema.
+    /// Description in the JSON Schema of files, and in the reference of attributes.
     pub help: &'static str,
-    /// Its [`heading`] in `--help`; `None` for a general option.
-    pub heading: Option<&'static str>,
-    /// Whether the command line accepts `=true` and `=false` after it.
-    pub takes_value: bool,
-}
-
-/// Headings in the help of `quorid app create` and `quorid app modify`.
-pub mod heading {
-    /// Options of APIs and their clients.
-    pub const APIS: &str = "APIs and M2M apps";
-    /// Options for the contents of tokens.
-    pub const CLAIMS: &str = "Claims";
-    /// Options for additional client IDs.
-    pub const CLIENT_IDS: &str = "Client IDs";
-    /// Options of SAML apps.
-    pub const SAML: &str = "SAML";
 }
 
 /// The options that have a [`Flag`].
@@ -141,11 +123,8 @@ pub const OPTIONS: &[AppOption] = &[
         .choices("exact", "also the paths below them")
         .flag(Flag {
             key: "path_wildcards",
-            title: "path wildcards",
             help: "Let HTTPS redirect URIs that end with a slash match the paths below them, for \
                 requests with PKCE",
-            heading: None,
-            takes_value: true,
         }),
     option(ALLOWS_PLAIN_HTTP, APPS, Login, "URLs without TLS")
         .hint(
@@ -155,11 +134,8 @@ pub const OPTIONS: &[AppOption] = &[
         .choices("only on loopback", "allowed: the network is private")
         .flag(Flag {
             key: "plain_http",
-            title: "plain HTTP",
             help: "Accept http:// redirect URIs and provisioning URLs on other hosts than \
                 loopback; only for a private network",
-            heading: None,
-            takes_value: true,
         }),
     oauth_option(WEB_ORIGIN, APPS, Login, "Web origins").hint(
         "Origins whose scripts may send token requests with credentials, in addition to the \
@@ -176,20 +152,14 @@ pub const OPTIONS: &[AppOption] = &[
         )
         .flag(Flag {
             key: "public",
-            title: "public client",
             help: "Register a public client, which has no client secret: for mobile, desktop and \
                 browser apps",
-            heading: None,
-            takes_value: false,
         }),
     option(ASKS_CONSENT, APPS, Login, "Require consent")
         .choices("off", "on")
         .flag(Flag {
             key: "consent",
-            title: "requires consent",
             help: "Ask users for consent before the app gets their data",
-            heading: None,
-            takes_value: false,
         }),
     option(
         ALLOWS_REGISTRATION,
@@ -205,12 +175,9 @@ pub const OPTIONS: &[AppOption] = &[
     .choices("cannot use this app", "get this app's client ID")
     .flag(Flag {
         key: "registration",
-        title: "registration",
         help: "Use this app for dynamic client registration: clients with matching redirect \
                 URIs get its client ID. The app becomes a public client and requires user \
                 consent",
-        heading: Some(heading::CLIENT_IDS),
-        takes_value: false,
     }),
     option(LOGOUT_URI, APPS, Login, "Post-logout redirect URIs")
         .protocols(Protocols::IgnoredBySaml)
@@ -240,12 +207,9 @@ pub const OPTIONS: &[AppOption] = &[
         .choices("are ignored", "deny the login")
         .flag(Flag {
             key: "saml_strict",
-            title: "SAML strict",
             help: "Reject SAML requests with unsupported options instead of ignoring the options, \
                 and use the ACS indexes and attributes in the app's metadata [default: true for a \
                 new app]",
-            heading: Some(heading::SAML),
-            takes_value: true,
         }),
     saml_option(SAML_KEY, "Signing key")
         .hint("The key ID to use during key rotation. If empty, the oldest key is used."),
@@ -311,28 +275,19 @@ pub const OPTIONS: &[AppOption] = &[
         .choices("required only without a client secret", "required")
         .flag(Flag {
             key: "pkce",
-            title: "requires PKCE",
             help: "Reject logins without PKCE, as is already done for public clients",
-            heading: None,
-            takes_value: false,
         }),
     oauth_option(NEEDS_DPOP, ALL, Flows, "Key-bound tokens (DPoP)")
         .choices("possible", "required")
         .flag(Flag {
             key: "dpop",
-            title: "requires DPoP",
             help: "Issue only key-bound tokens (DPoP) to this client or for this API",
-            heading: None,
-            takes_value: true,
         }),
     oauth_option(NEEDS_PUSHED_REQUESTS, APPS, Flows, "Pushed requests (PAR)")
         .choices("possible", "required")
         .flag(Flag {
             key: "pushed_requests",
-            title: "requires PAR",
             help: "Reject logins without a pushed authorization request (PAR)",
-            heading: None,
-            takes_value: true,
         }),
     oauth_option(CLIENT_KEY, ALL, Credentials, "Public keys").hint(
         "RSA or P-256 keys for private_key_jwt, which replaces the client secret. Paste PEM \
@@ -353,12 +308,9 @@ pub const OPTIONS: &[AppOption] = &[
     )
     .flag(Flag {
         key: "endpoint_audience",
-        title: "endpoint audience",
         help: "Accept client assertions whose aud is the token endpoint URL. Risk: if the \
                 client also uses another authorization server, that server could impersonate the \
                 client",
-        heading: Some(heading::APIS),
-        takes_value: true,
     }),
     oauth_option(WORKLOAD, ALL, Credentials, "Workloads").hint(
         "An identity provider and one exact subject, such as \

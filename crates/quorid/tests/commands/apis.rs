@@ -157,7 +157,7 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
         ("name", json!("portal")),
         ("client_ids", json!(["urn:portal", "Portal"])),
         ("calls", json!(["billing"])),
-        ("roles", json!([{"name": "admin", "groups": ["staff"]}])),
+        ("roles", json!({"admin": ["staff"]})),
         ("claims", json!({"dept": "department"})),
         ("staff_claims", json!({"no": "employee_number"})),
     ] {
@@ -198,6 +198,21 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
     let claims = &directory.object("app preview portal ana")["id_token"];
     assert_eq!(claims["dept"], "Ana");
     assert_eq!(claims["roles"], json!(["admin", "viewer"]));
+
+    // An empty value clears a list, and other lists still grow.
+    let cleared = directory.object(
+        "app modify portal --role= --claim= --group-filter= --calls= --client-id urn:other",
+    );
+    for (key, expected) in [
+        ("roles", json!({})),
+        ("claims", json!({})),
+        ("group_filter", json!([])),
+        ("calls", json!([])),
+        ("staff_claims", json!({"no": "employee_number"})),
+        ("client_ids", json!(["urn:portal", "Portal", "urn:other"])),
+    ] {
+        assert_eq!(cleared[key], expected, "{key}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -306,12 +321,12 @@ async fn a_service_is_removed_again_if_its_groups_cannot_be_set() {
 
     directory.printed("group modify staff --set grants=old:read");
     let continued = directory.object(&add);
-    assert_eq!(continued["api_scopes"][0]["groups"], json!(["staff"]));
+    assert_eq!(continued["scopes"]["billing:read"], json!(["staff"]));
     assert_eq!(continued["calls"], json!(["billing"]));
     assert_ne!(continued["client_secret"], "");
 
     let old = directory.object("app create old --api urn:old --scope read");
-    assert_eq!(old["api_scopes"][0]["groups"], json!([]));
+    assert_eq!(old["scopes"]["read"], json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

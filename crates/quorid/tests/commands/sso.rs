@@ -140,7 +140,11 @@ async fn an_app_is_added_with_the_settings_to_paste_and_again_without_an_effect(
         "https://old.example.org/callback",
     ];
     let changed = one(&directory, &other);
-    assert_eq!(changed["changed"], json!(["redirect_uri"]));
+    let changes = changed["plan"]["items"][0]["changes"]
+        .as_array()
+        .expect("changes");
+    let names: Vec<_> = changes.iter().map(|change| &change["name"]).collect();
+    assert_eq!(names, ["redirect_uris"]);
     assert_eq!(changed["redirect_uris"].as_array().map(Vec::len), Some(2));
     let [listed] = <[Value; 1]>::try_from(json(&directory, &["app", "list"])).expect("one app");
     assert_eq!(
@@ -148,6 +152,24 @@ async fn an_app_is_added_with_the_settings_to_paste_and_again_without_an_effect(
         ["gitea", "Gitea"]
     );
     assert_eq!(listed["groups"], json!(["engineers"]));
+    let stale = one(
+        &directory,
+        &["app", "show", "gitea", "--consistency", "stale"],
+    );
+    assert_eq!(stale["etag"], listed["etag"]);
+
+    let help = directory.succeed(&["app", "create", "--help"]);
+    let first_screen = help.lines().take(25).collect::<String>();
+    for flag in [
+        "--preset",
+        "--url",
+        "--redirect-uri",
+        "--group",
+        "--everybody",
+        "--public",
+    ] {
+        assert!(first_screen.contains(flag), "{flag} in {help}");
+    }
 
     directory.succeed(&["app", "delete", "gitea"]);
     assert_eq!(
@@ -314,7 +336,7 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
         ]
     };
     directory.succeed(&["app", "create", "kubelogin", "--everybody"]);
-    assert_eq!(options("kubelogin"), ["", ""]);
+    assert_eq!(options("kubelogin"), [Value::Null, Value::Null]);
     let add = [
         "app",
         "create",
@@ -324,7 +346,7 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
         "https://files.example.org",
     ];
     directory.succeed(&add);
-    assert_eq!(options("minio"), ["8h", ""]);
+    assert_eq!(options("minio"), [json!("8h"), Value::Null]);
 
     let given = [
         "--id-token-lifetime",
@@ -340,7 +362,7 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
         "[[app]]\nname = \"minio\"\nid_token_lifetime = \"90m\"\nsigning_algorithm = \"RS256\"\n";
     directory.succeed(&["app", "apply", &directory.write_file("apps.toml", file)]);
     let text = directory.succeed(&["app", "show", "minio"]);
-    for (name, value) in [("ID token lifetime", "90m"), ("signing algorithm", "RS256")] {
+    for (name, value) in [("id token lifetime", "90m"), ("signing algorithm", "RS256")] {
         let shown = text.lines().find_map(|line| line.strip_prefix(name));
         assert_eq!(shown.map(str::trim), Some(value), "{text}");
     }
@@ -396,7 +418,7 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     assert!(text(&added["settings"]).contains("/etc/ssl/certs/ca-certificates.crt"));
     let shown = one(&directory, &["app", "show", "wiki"]);
     assert_eq!(shown["presets"], json!(["caddy", "nginx", "traefik"]));
-    assert_eq!(shown["settings"], "");
+    assert_eq!(shown["settings"], Value::Null);
     let show = |preset| ["app", "show", "wiki", "--preset", preset];
     assert_eq!(
         one(&directory, &show("nginx"))["settings"],

@@ -113,6 +113,7 @@ impl From<Status> for Problem {
             .unwrap_or_default();
         let metadata = metadata.into_iter();
         let mut metadata: BTreeMap<_, _> = metadata
+            .filter(|(key, _)| !key.starts_with("cli_"))
             .map(|(key, value)| (standard_name(&key), value))
             .collect();
         let status = status::http_status(&error);

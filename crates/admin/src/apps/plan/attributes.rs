@@ -63,7 +63,8 @@ impl StoredApp<'_> {
         // A new SAML entity replaces the redirect URIs. Otherwise the old consumer URL would stay
         // the default and receive the new entity's assertions.
         let is_saml_consumer = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
-        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_saml_consumer
+        let clears = spec.requested(attribute).is_some_and(<[String]>::is_empty);
+        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_saml_consumer && !clears
     }
 
     /// Values that an attribute has after the command.
@@ -199,7 +200,7 @@ impl StoredApp<'_> {
 
     /// Adds the stored `NAME=VALUE` pairs to the requested ones, except where a name is requested.
     fn keep_other_mappings(self, spec: &mut CheckedSpec, attribute: &'static str) {
-        if let Some(requested) = spec.requested(attribute) {
+        if let Some(requested @ [_, ..]) = spec.requested(attribute) {
             let names: Vec<_> = requested.iter().map(|pair| claim_name(pair)).collect();
             let stored = values(self.account, attribute).iter();
             let kept = stored.filter(|pair| !names.contains(&claim_name(pair)));

@@ -102,7 +102,7 @@ impl GroupChanges {
             .iter()
             .flatten()
             .map(|name| &by_name[name.as_str()]);
-        let replaces_groups = spec.everybody || (stored.mode != Mode::Add && spec.groups.is_some());
+        let replaces_groups = spec.everybody || replaces(spec.groups.as_deref(), stored.mode);
         let mut seen_ids = BTreeSet::new();
         for group in access.groups_of(&stored.account.id) {
             seen_ids.insert(&group.id);
@@ -181,13 +181,12 @@ impl GroupChanges {
             // The request does not have this stored grant. It is a role unless it is a scope.
             let was_scope = old_scopes.contains(value);
             let is_scope = new_scopes.contains(value);
-            // Whether the spec has a list for this kind of grant: scopes or roles.
-            let is_listed = if was_scope || is_scope {
-                spec.scopes.is_some()
+            let listed = if was_scope || is_scope {
+                spec.scopes.as_deref()
             } else {
-                spec.roles.is_some()
+                spec.roles.as_deref()
             };
-            if is_new_app || (is_listed && stored.mode != Mode::Add) {
+            if is_new_app || replaces(listed, stored.mode) {
                 let revoked = self.revoked.entry(group.id.clone()).or_default();
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));
@@ -299,4 +298,9 @@ fn grant_updates(
 
 fn update(group: &str, edit: AttributeEdit) -> UpdateGroup {
     group_update(GroupName::meant_by(group), vec![edit])
+}
+
+/// Whether a requested list replaces the stored one.
+fn replaces<T>(requested: Option<&[T]>, mode: Mode) -> bool {
+    requested.is_some_and(|list| mode != Mode::Add || list.is_empty())
 }

@@ -1,4 +1,4 @@
-//! Creates or changes one app, for the API, the command line and the console.
+//! Creates or changes one app, for the API and the console.
 //!
 //! A revision changes one object, so a creation takes several: an *unfinished* account without
 //! options, then its groups, then the *commit*, which sets all options. The description of an

@@ -3,15 +3,24 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use quorid_admin::apps::{
-    batch::Batch,
-    plan::{Mode, Plan, PlannedNames},
+use quorid_admin::{
+    apps::{
+        attribute::{API_ADDRESS, REDIRECT_URI},
+        batch::Batch,
+        groups::{AppGroups, Grants},
+        plan::{Mode, Plan, PlannedNames, RegisteredApp},
+        setup::{Setup, require_issuer},
+        stored::{call_names, client_id, values},
+    },
+    json::to_value,
 };
+use quorid_api::SsoConfiguration;
+use serde_json::{Value, json};
 
 use crate::shared::{
     app::{
-        settings::{AppSettings, report_failure, show_preview},
-        snippet::Issuer,
+        outcome::{Outcome, describe_access, report_failure},
+        setup::{ca_file, insert_secret},
     },
     context::Context,
     document,
@@ -33,8 +42,8 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
     let mut file = document::read(&args.file)?;
     file.allow_plain_http(&context.client).await?;
     let apps = file.into_apps()?;
-    let issuer = Issuer::read(context).await?;
     let client = &context.client;
+    let sso = require_issuer(client.sso().await?)?;
     let batch = Batch::new(
         &apps,
         Mode::Replace,
@@ -47,11 +56,7 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
         return preview(&batch, context).await;
     }
     let executed = batch.execute(client, |plan, result| match result {
-        Ok((app, access)) => {
-            context.out.warn_all(&plan.warnings);
-            let settings = AppSettings::new(&issuer, plan, access, app);
-            show(&settings, context)
-        }
+        Ok((app, groups)) => show(plan, &app, groups, &sso, context),
         Err(error) => report_failure(&plan.spec.name, error, context),
     });
     executed.await?;
@@ -77,15 +82,75 @@ async fn preview(batch: &Batch, context: &Context) -> CommandResult {
     context.out.flush()
 }
 
+fn show_preview(plan: &Plan, context: &Context) -> CommandResult {
+    context.out.warn_all(&plan.warnings);
+    let mut line = to_json(plan);
+    line["changes"] = json!(plan.changes);
+    line["dry_run"] = json!(true);
+    context.show(&line, outcome(plan).to_dry_run_text())
+}
+
 /// Prints what was done to an app, and its client secret if it got one.
-fn show(settings: &AppSettings, context: &Context) -> CommandResult {
-    if context.out.is_json() {
-        return settings.show(context);
+fn show(
+    plan: &Plan,
+    app: &RegisteredApp,
+    groups: &AppGroups,
+    sso: &SsoConfiguration,
+    context: &Context,
+) -> CommandResult {
+    context.out.warn_all(&plan.warnings);
+    let account = &app.account;
+    let secret = app.secret.as_deref().unwrap_or_default();
+    let setup = Setup {
+        app: account,
+        apis: &app.called_apis,
+        groups,
+        sso: app.saml.as_ref().unwrap_or(sso),
+        ca_file: &ca_file(context),
+    };
+    let preset = plan.spec.preset.map(|preset| preset.name);
+    let preset = preset.or(plan.spec.saml.preset.map(|preset| preset.name));
+    let mut settings = setup.describe(preset.unwrap_or_default());
+    insert_secret(&mut settings, secret);
+    let grants = Grants::read(account, groups);
+    let mut line = to_json(plan);
+    line["client_id"] = json!(client_id(account));
+    line["client_secret"] = json!(secret);
+    line["public"] = json!(app.is_public);
+    line["redirect_uris"] = json!(values(account, REDIRECT_URI));
+    line["api"] = json!(values(account, API_ADDRESS).concat());
+    line["api_scopes"] = json!(grants.api_scopes);
+    line["roles"] = json!(grants.roles);
+    line["calls"] = json!(call_names(account, &app.called_apis));
+    if let (Some(line), Value::Object(settings)) = (line.as_object_mut(), to_value(&settings)) {
+        line.extend(settings);
     }
-    context.out.line(escape(&settings.summary))?;
-    let secret = escape(&settings.client_secret);
-    if secret.is_empty() {
-        return Ok(());
+    let mut text = outcome(plan).to_text();
+    if !secret.is_empty() {
+        text += &format!("\n  client secret  {}", escape(secret));
     }
-    context.out.line(format!("  client secret  {secret}"))
+    context.show(&line, text)
+}
+
+fn to_json(plan: &Plan) -> Value {
+    let outcome = outcome(plan);
+    json!({
+        "name": plan.spec.name,
+        "outcome": outcome.as_str(),
+        "changed": outcome.changed(),
+        "groups": plan.groups(),
+        "everybody": plan.is_for_everybody(),
+        "redirect_hosts": plan.redirect_hosts,
+    })
+}
+
+fn outcome(plan: &Plan) -> Outcome<'_> {
+    Outcome {
+        name: &plan.spec.name,
+        kind: plan.kind,
+        effect: plan.effect(),
+        changes: &plan.changes,
+        assigned_to: describe_access(plan.is_for_everybody(), plan.groups(), plan.needs_scope),
+        redirect_hosts: &plan.redirect_hosts,
+    }
 }

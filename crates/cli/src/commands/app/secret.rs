@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use clap::Args;
-use quorid_admin::apps::stored::{account_name, client_id, find, to_service};
-use quorid_api::{Account, NewToken, Read, TokenName};
-use quorid_directory::app::App;
+use quorid_admin::json::Json;
+use quorid_api::{
+    Read, Reason, Token, TokenName,
+    proto::{App, CreateClientSecretRequest, RevokeClientSecretRequest},
+};
 use serde::Serialize;
 
+use super::api;
 use crate::{
     commands::token::{lifetime, parse_id},
     shared::{
-        app::secrets::{self, SecretRecord},
         context::Context,
         creator,
         errors::{CommandFailure, CommandResult},
@@ -45,56 +47,60 @@ struct NewClientSecretJson<'a> {
     client_id: &'a str,
     client_secret: &'a str,
     #[serde(flatten)]
-    record: SecretRecord,
+    token: Json<'a, Token>,
 }
 
 pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
-    let app = find(&args.name, Read::Linearizable, &context.client).await?;
+    let app = api::get(&args.name, Read::Linearizable, context).await?;
     if let Some(id) = args.revoke {
-        return revoke(&app, &id, context).await;
+        return revoke(&app, parse_id(&id), context).await;
     }
-    if App::parse(&to_service(&app)).is_public {
-        let name = &app.login_name;
+    let name = &app.name;
+    if app.public() {
         let failure = CommandFailure::usage(format!(
             "the app `{name}` is public and has no client secret"
         ));
-        return Err(failure.hint(format!(
-            "quorid service modify {name} --clear public_client"
-        )));
+        return Err(failure.hint(format!("quorid app modify {name} --public=false")));
     }
-    let new = NewToken {
+    let lifetime = args
+        .expires
+        .map(prost_types::Duration::try_from)
+        .transpose();
+    let request = CreateClientSecretRequest {
+        app: api::reference(&app),
         label: args.label,
-        lifetime: args.expires,
-        ..NewToken::of(account_name(&app))
+        lifetime: lifetime.map_err(|_| CommandFailure::usage("--expires is too long"))?,
+        ..CreateClientSecretRequest::default()
     };
-    let created = context.client.create_client_secret(new).await?;
-    let record = SecretRecord::from(created.token.unwrap_or_default());
+    let created = context.client.call(request).await?;
+    let token = created.token.unwrap_or_default();
     context.out.note(&format!(
-        "this client secret is shown only once; `quorid app secret {} --revoke {}` revokes it",
-        app.login_name, record.id
+        "this client secret is shown only once; `quorid app secret {name} --revoke {}` revokes it",
+        token.id
     ));
     let json = NewClientSecretJson {
-        client_id: client_id(&app),
+        client_id: &app.client_id,
         client_secret: &created.text,
-        record,
+        token: Json(&token),
     };
     context.show(&json, escape(&created.text).into_owned())
 }
 
-async fn revoke(app: &Account, id: &str, context: &Context) -> CommandResult {
-    let id = parse_id(id);
-    let secrets = secrets::list(app, Read::Linearizable, context).await?;
+async fn revoke(app: &App, id: String, context: &Context) -> CommandResult {
+    let secrets = api::secrets(app, Read::Linearizable, context).await?;
     if !secrets.iter().any(|secret| secret.id == id) {
-        let name = &app.login_name;
-        let failure = CommandFailure::not_found(
-            quorid_api::Reason::TokenNotFound,
-            format!("the app `{name}` has no client secret {id}"),
-        );
+        let name = &app.name;
+        let why = format!("the app `{name}` has no client secret {id}");
+        let failure = CommandFailure::not_found(Reason::TokenNotFound, why);
         return Err(failure.hint(format!("quorid app show {name}")));
     }
-    let token = TokenName::Id(id.clone());
-    context.client.revoke_tokens(&token, None).await?;
+    let request = RevokeClientSecretRequest {
+        app: api::reference(app),
+        id: id.clone(),
+        ..RevokeClientSecretRequest::default()
+    };
+    context.client.call(request).await?;
     context.report("revoked", &id, format!("revoked {id}"))?;
-    creator::list_created(&token, context).await;
+    creator::list_created(&TokenName::Id(id), context).await;
     Ok(())
 }

@@ -1,132 +1,175 @@
-//! `quorid app show`: prints an app, and the settings of its preset.
-//!
-//! A *preset* is an entry of the app catalog, and a *snippet* is its configuration filled in for
-//! one app. The directory does not store the preset, so it is recognized from the app's registered
-//! URLs.
+//! `quorid app list` and `show`.
+
+use std::collections::{BTreeMap, HashMap};
 
 use clap::Args;
-use quorid_admin::{
-    apps::{
-        attribute::{APP_ADDRESS, REDIRECT_URI},
-        groups::AppGroups,
-        spec,
-        stored::{called_apis, find, to_service, values},
-    },
-    model::names::Names,
+use futures_util::TryStreamExt as _;
+use prost_types::{ListValue, value::Kind};
+use quorid_admin::json::Json;
+use quorid_api::{
+    Read, Token,
+    proto::{App, AppSetup, ListAppsRequest},
 };
-use quorid_api::{Account, Read};
-use quorid_directory::app::uses_saml;
-use quorid_presets::{Snippet, SsoAppPreset};
+use quorid_directory::client::TriedAddress;
+use quorid_lab::table::{TextColumn, TextTable};
 use serde::Serialize;
 
+use super::api;
 use crate::shared::{
-    app::{
-        machine::quoted,
-        record::{AppRecord, feature_level},
-        saml,
-        secrets::{self, SecretRecord},
-        snippet::{self, Issuer},
-    },
+    app::{outcome::assigned_to, setup},
     consistency::ConsistencyOptions,
     context::Context,
-    errors::{CommandFailure, CommandResult},
+    creator,
+    errors::CommandResult,
+    record::{Fields, day, if_empty, prefixed, time, with_remark},
 };
+
+/// Columns of `quorid app list`.
+const COLUMNS: &[TextColumn<App>] = &[
+    ("name", |app| app.name.clone()),
+    ("display name", |app| {
+        if_empty(&app.display_name, "-").into()
+    }),
+    ("url", |app| {
+        if_empty(&app.url, if_empty(&app.api, "-")).into()
+    }),
+    ("assigned to", assigned_to),
+];
+
+/// Fields that `quorid app show` leaves out of its text, or prints in another form.
+const OMITTED: &[&str] = &[
+    "groups",
+    "everybody",
+    "scopes",
+    "roles",
+    "keys",
+    "needs_secret",
+    "create_time",
+    "update_time",
+    "warnings",
+];
 
 #[derive(Args, Debug)]
 pub(crate) struct ShowAppArgs {
     /// Name (client ID) of the app
     name: String,
-    /// Print the settings for this preset [default: the presets that match the app's URLs]
-    #[arg(long, value_parser = spec::preset_names())]
+    /// Print the settings for this preset [default: the preset that matches the app's URLs]
+    #[arg(long)]
     preset: Option<String>,
     #[command(flatten)]
     read: ConsistencyOptions,
 }
 
 #[derive(Serialize)]
-struct Output {
+struct Output<'a> {
     #[serde(flatten)]
-    record: AppRecord,
-    secrets: Vec<SecretRecord>,
-    /// Names of the matching presets.
-    presets: Vec<&'static str>,
-    /// Empty unless exactly one preset matches.
+    app: Json<'a, App>,
+    secrets: Vec<Json<'a, Token>>,
     #[serde(flatten)]
-    snippet: Snippet,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    saml: Option<saml::Settings>,
+    setup: Json<'a, AppSetup>,
+}
+
+pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
+    let request = ListAppsRequest {
+        read: Some(context.client.read_options(read.read(context)?)),
+        ..ListAppsRequest::default()
+    };
+    let apps: Vec<App> = context.client.list(request).try_collect().await?;
+    context
+        .out
+        .warn_all(apps.iter().flat_map(|app| &app.warnings));
+    if context.out.is_json() {
+        return context.out.messages(&apps, &[]);
+    }
+    context
+        .out
+        .line(TextTable::from_items(&apps, COLUMNS).to_string())
 }
 
 pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
-    let app = find(&args.name, read, &context.client).await?;
-    let access = AppGroups::read(&context.client, read).await?;
-    let secrets = secrets::list(&app, read, context).await?;
-    let url = values(&app, APP_ADDRESS).first();
-    let url = url
-        .and_then(|url| spec::parse_url(url).ok())
-        .unwrap_or_default();
-    let presets = presets(&app, &url, args.preset.as_deref())?;
-    // Reading the issuer requires an admin and a quorum, so a failure is an error only with
-    // `--preset`. Otherwise the app is shown without snippets.
-    let issuer = if args.preset.is_some() {
-        Some(Issuer::read(context).await?)
-    } else if !presets.is_empty() && matches!(read, Read::Linearizable) {
-        Issuer::read(context).await.ok()
-    } else {
-        None
+    let app = api::get(&args.name, read, context).await?;
+    context.out.warn_all(&app.warnings);
+    let secrets = api::secrets(&app, read, context).await?;
+    // The settings require an admin and a quorum, so a failure is an error only with `--preset`.
+    let mut settings = match &args.preset {
+        Some(preset) => api::setup(&app, preset, context).await?,
+        None if read == Read::Linearizable => {
+            api::setup(&app, "", context).await.unwrap_or_default()
+        }
+        None => AppSetup::default(),
     };
-    let fill = |preset: &&SsoAppPreset| Some(issuer.as_ref()?.fill(preset, &app, &url, ""));
-    let snippets: Vec<_> = presets.iter().filter_map(fill).collect();
-    let presets: Vec<_> = presets.iter().map(|preset| preset.name).collect();
-    let names = Names::read(&context.client, read).await?;
-    let apis = called_apis(&app, read, &names, &context.client).await?;
-    let mut saml = None;
-    if uses_saml(&to_service(&app)) && matches!(read, Read::Linearizable) {
-        let sso = context.client.sso().await.ok();
-        saml = sso.and_then(|sso| saml::Settings::for_app(&app, &sso));
+    setup::insert_secret(&mut settings, "");
+    let mut rows = Fields::from_message(&app, OMITTED);
+    rows.push("assigned to", &assigned_to(&app));
+    add_grants(&mut rows, &app);
+    let is_lenient = !app.saml_entity.is_empty() && !app.saml_strict();
+    rows.push_if(is_lenient, "saml strict", "no");
+    for secret in &secrets {
+        rows.push("client secret", &describe_secret(secret));
     }
-    let level = feature_level(&context.client).await;
-    let record = AppRecord::new(app, &access, &apis, level);
-    let mut rows = record.rows(&secrets);
-    rows.push("fits --preset", &presets.join(", "));
-    let mut text = rows.to_text();
-    let advice = record.tried_uri_advice();
-    text.extend(advice.map(|advice| format!("\n\n{advice}")));
-    text.extend(snippets.iter().map(snippet::to_text));
-    text.extend(saml.iter().map(|saml| format!("\n\n{}", saml.to_text())));
-    // The JSON output has a snippet only if there is exactly one.
-    let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
+    rows.push("fits --preset", &settings.presets.join(", "));
+    let text = rows.to_text() + &tried_uri_advice(&app) + &setup::to_text(&settings);
     let output = Output {
-        record,
-        secrets,
-        presets,
-        snippet,
-        saml,
+        app: Json(&app),
+        secrets: secrets.iter().map(Json).collect(),
+        setup: Json(&settings),
     };
     context.show(&output, text)
 }
 
-/// Returns the presets that match the app. Fails if the `requested` one does not.
-fn presets(
-    app: &Account,
-    url: &str,
-    requested: Option<&str>,
-) -> CommandResult<Vec<&'static SsoAppPreset>> {
-    let name = app.login_name.as_str();
-    let mut presets = SsoAppPreset::matching(name, url, values(app, REDIRECT_URI), requested);
-    if uses_saml(&to_service(app)) {
-        presets.clear();
+/// Adds the scopes of an API and the roles of an app to its text.
+pub(super) fn add_grants(rows: &mut Fields, app: &App) {
+    let mut add = |title: &str, grants: &HashMap<String, ListValue>| {
+        let sorted: BTreeMap<_, _> = grants.iter().collect();
+        for (name, groups) in sorted {
+            let mut names = Vec::new();
+            for group in &groups.values {
+                if let Some(Kind::StringValue(group)) = &group.kind {
+                    names.push(group.as_str());
+                }
+            }
+            let names = names.join(", ");
+            let names = if_empty(&names, "no group");
+            rows.push(title, &format!("{name}, granted by {names}"));
+        }
+    };
+    add("API scope", &app.scopes);
+    add("role", &app.roles);
+}
+
+/// Describes a client secret in one line.
+fn describe_secret(secret: &Token) -> String {
+    let name = with_remark(&secret.id, &secret.label);
+    let created = time(secret.create_time);
+    let creator = secret.creator.as_ref().map(creator::describe);
+    let creator = prefixed(" by ", &creator.unwrap_or_default());
+    let expires = prefixed(", expires ", day(&time(secret.expire_time)));
+    let used = prefixed("last used ", day(&time(secret.last_use_day)));
+    let used = if_empty(&used, "never used");
+    format!(
+        "{name}, created {}{creator}{expires}, {used}",
+        day(&created)
+    )
+}
+
+/// Returns a paragraph about how to allow the rejected URIs that requests for the app contained.
+/// Empty if there are none.
+fn tried_uri_advice(app: &App) -> String {
+    let name = &app.name;
+    let counts = [app.tried_redirect_uris.len(), app.tried_logout_uris.len()];
+    if counts == [0, 0] {
+        return String::new();
     }
-    if presets.is_empty()
-        && let Some(requested) = requested
-    {
-        let why = format!("the URLs of the app `{name}` do not match the preset {requested}");
-        let hint = format!(
-            "quorid app modify {} --preset {requested} --url https://app.example.org",
-            quoted(name)
+    let mut advice = format!(
+        "\n\nanyone can add a URL to this list, so accept only URLs that belong to the app: \
+        quorid app modify {name} --redirect-uri URI, or --logout-uri URI"
+    );
+    if counts.contains(&TriedAddress::LISTED_MAX) {
+        advice += &format!(
+            "\nthe list is full; to clear it: quorid modify {name} --clear tried_redirect_uri \
+            --clear tried_logout_uri"
         );
-        return Err(CommandFailure::usage(why).hint(hint));
     }
-    Ok(presets)
+    advice
 }

@@ -67,12 +67,12 @@ async fn flows_are_shown_and_replaced() {
     let directory = CliTestCluster::with_groups().await;
     let stated = || {
         let app = directory.object("app show wiki");
-        json!([app["kinds"], app["flows"], app["pkce"]])
+        json!([app["kind"], app["allowed_flows"], app["pkce"]])
     };
     directory.printed(BILLING);
     directory.printed(&format!("{WIKI} --everybody --calls billing"));
     let usual = ["authorization_code", "refresh_token"];
-    assert_eq!(stated(), json!([["app"], usual, false]));
+    assert_eq!(stated(), json!(["app", usual, false]));
     directory.printed("app modify wiki --flow device_code --pkce");
     directory.printed("app modify wiki --flow authorization_code");
     for flows in ["[]", "['password']"] {
@@ -83,7 +83,7 @@ async fn flows_are_shown_and_replaced() {
         );
         assert_ne!(code, Some(0), "{flows}");
     }
-    assert_eq!(stated(), json!([["app"], ["authorization_code"], true]));
+    assert_eq!(stated(), json!(["app", ["authorization_code"], true]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

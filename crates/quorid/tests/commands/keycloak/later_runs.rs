@@ -423,5 +423,5 @@ async fn a_secret_loses_its_expiry_in_the_run_that_renames_its_client() {
     let before = migrate("shop", json!({"client.secret.expiration.time": tomorrow}));
     assert_ne!(before[0]["expire_time"].as_str().expect("a secret"), "");
     let after = migrate("store", json!({}));
-    assert_eq!(after[0]["expire_time"], "", "{after}");
+    assert_eq!(after[0].get("expire_time"), Some(&Value::Null), "{after}");
 }

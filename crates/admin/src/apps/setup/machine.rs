@@ -1,40 +1,35 @@
 //! Instructions for an M2M app: how it gets scopes, and a command that requests a token.
 
-use quorid_admin::apps::{
-    attribute::{API_ADDRESS, WORKLOAD},
+use quorid_api::Account;
+use quorid_directory::{admin_api, app::App};
+use quorid_presets::Snippet;
+
+use super::{SECRET_PLACEHOLDER, Setup};
+use crate::apps::{
+    attribute::WORKLOAD,
     groups::{AppGroups, Grants},
     stored::{to_service, values},
 };
-use quorid_api::Account;
-use quorid_directory::{admin_api, app::App};
-use quorid_presets::{HIDDEN_SECRET, Snippet};
-
-use super::snippet::Issuer;
-use crate::shared::{record::if_empty, terminal::escape};
 
 const ASSERTION: &str = " -d client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer \
                          -d \"client_assertion=$ASSERTION\"";
 
 /// Returns a `curl` command for each API that the M2M app calls, and notes on how it gets access.
-/// `secret` is empty unless it was just generated.
-pub(crate) fn snippet(
-    machine: &Account,
-    apis: &[Account],
-    access: &AppGroups,
-    issuer: &Issuer,
-    secret: &str,
-) -> Snippet {
+pub(super) fn snippet(setup: &Setup<'_>) -> Snippet {
+    let machine = setup.app;
+    let issuer = &setup.sso.issuer;
     let name = &machine.login_name;
-    let mut notes: Vec<_> = apis
+    let mut notes: Vec<_> = setup
+        .apis
         .iter()
-        .flat_map(|api| membership_hints(name, api, access))
+        .flat_map(|api| membership_hints(name, api, setup.groups))
         .collect();
     if !notes.is_empty() {
         let intro = "An M2M app gets its scopes from its groups, just like a user.";
         notes.insert(0, intro.to_owned());
     }
     let mut curl = "curl".to_owned();
-    if let Some(ca) = &issuer.private_ca {
+    if let Some(ca) = setup.private_ca() {
         curl += &format!(" --cacert {}", quoted(ca));
     }
     let mut form = "-d grant_type=client_credentials".to_owned();
@@ -43,26 +38,22 @@ pub(crate) fn snippet(
     if !values(machine, WORKLOAD).is_empty() {
         notes.push(format!(
             "$ASSERTION is a JWT from the workload's identity provider. Its aud claim must contain \
-             only {}.",
-            issuer.url
+             only {issuer}."
         ));
         form += &format!(" -d client_id={name}{ASSERTION}");
     } else if !App::parse(&to_service(machine)).has_key {
-        curl += &format!(" -u {name}:{}", if_empty(secret, HIDDEN_SECRET));
+        curl += &format!(" -u {name}:{SECRET_PLACEHOLDER}");
     } else {
         notes.push(format!(
             "$ASSERTION is a JWT signed with the private key. Set iss and sub to {name}, aud to \
-             {}, jti to a unique value, and exp to less than an hour from now.",
-            issuer.url
+             {issuer}, jti to a unique value, and exp to less than an hour from now."
         ));
         form += ASSERTION;
     }
-    let addresses = apis.iter().flat_map(|api| values(api, API_ADDRESS));
-    let commands = addresses.map(|address| {
-        let address = admin_api::audience(&issuer.url, address);
-        let resource = quoted(&format!("resource={address}"));
-        let url = quoted(&issuer.token_url());
-        escape(&format!("{curl} {url} {form} --data-urlencode {resource}")).into_owned()
+    let url = quoted(&setup.token_url());
+    let commands = setup.resources().into_iter().map(|resource| {
+        let resource = quoted(&format!("resource={resource}"));
+        format!("{curl} {url} {form} --data-urlencode {resource}")
     });
     Snippet {
         settings: commands.collect::<Vec<_>>().join("\n"),
@@ -101,7 +92,7 @@ fn membership_hints(machine: &str, api: &Account, access: &AppGroups) -> Vec<Str
 }
 
 /// Quotes a word for a POSIX shell, if it needs that.
-pub(crate) fn quoted(word: &str) -> String {
+pub(super) fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._/:=@".contains(c);
     if word.chars().all(is_plain) {
         return word.to_owned();
