@@ -20,6 +20,9 @@ const IMPORT_BYTES_MAX: usize = 128 << 20;
 /// can take many times the memory of its text.
 const APPLY_BYTES_MAX: usize = 8 << 20;
 
+/// Maximum size of an app, whose SAML metadata can have 1 MiB before JSON escapes it.
+const APP_BYTES_MAX: usize = 2 << 20;
+
 /// Maximum time for a call. A deadline from the client can only shorten the time.
 pub(crate) const DEADLINE_MAX: Duration = Duration::from_secs(60);
 /// Maximum time for a call that changes the members of the Raft cluster. A new server receives the
@@ -38,6 +41,7 @@ const APPLY_METHODS: [&str; 2] = [
     "/quorid.v1.Documents/ApplyDocument",
     "/quorid.v1.Documents/ApplyBundle",
 ];
+const APP_METHODS: [&str; 2] = ["/quorid.v1.Apps/CreateApp", "/quorid.v1.Apps/UpdateApp"];
 const EXPORT_PREFIX: &str = "/quorid.v1.Documents/Export";
 
 /// Methods that change the members of the Raft cluster.
@@ -83,6 +87,11 @@ pub(crate) async fn admit_transfer<'a>(
     } else if path.starts_with(EXPORT_PREFIX) {
         let check = service.authorize_auditor(caller, "exporting the directory");
         (Box::pin(check).await, &frontend.exports)
+    } else if APP_METHODS.contains(&path) {
+        // Only admins may send that much. They need no permit, so that tools can run many at once.
+        let check = service.permissions().authorize_admin(caller, "changing an app");
+        Box::pin(check).await.map_err(status::to_status)?;
+        return Ok(None);
     } else {
         return Ok(None);
     };
@@ -145,10 +154,12 @@ pub(crate) fn message_bytes_max(path: &str) -> usize {
         IMPORT_BYTES_MAX
     } else if APPLY_METHODS.contains(&path) {
         APPLY_BYTES_MAX
+    } else if APP_METHODS.contains(&path) {
+        APP_BYTES_MAX
     } else if path.starts_with("/quorid.v1.Reports/") {
         Draft::BYTES_MAX
     } else if path.starts_with("/quorid.v1.Sso/") || path.starts_with("/quorid.v1.Apps/") {
-        // These messages can contain the login page's two logos, or an app's metadata.
+        // These messages can contain the login page's two logos, or an app's icon.
         MESSAGE_BYTES_MAX + 2 * SsoConfiguration::LOGO_BYTES_MAX
     } else {
         MESSAGE_BYTES_MAX
