@@ -89,7 +89,9 @@ pub(crate) async fn admit_transfer<'a>(
         (Box::pin(check).await, &frontend.exports)
     } else if APP_METHODS.contains(&path) {
         // Only admins may send that much. They need no permit, so that tools can run many at once.
-        let check = service.permissions().authorize_admin(caller, "changing an app");
+        let check = service
+            .permissions()
+            .authorize_admin(caller, "changing an app");
         Box::pin(check).await.map_err(status::to_status)?;
         return Ok(None);
     } else {

@@ -1,15 +1,8 @@
-//! The difference between `create` and `modify`, which otherwise take the same steps.
+//! The failure of a `create` command whose object exists.
 
 use quorid_api::{Code, Reason};
 
 use super::errors::CommandFailure;
-
-/// Whether a command expects its object to exist.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Expectation {
-    New,
-    Existing,
-}
 
 /// The failure of `quorid NOUN create` for an object that exists.
 pub(crate) fn exists(noun: &str, name: &str) -> CommandFailure {

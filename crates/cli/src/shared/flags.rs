@@ -13,10 +13,9 @@ use clap::{
     value_parser,
 };
 use data_encoding::BASE64;
-use prost::{Message, Name};
 use prost_types::FieldMask;
 use quorid_admin::json::{
-    self,
+    self, ApiMessage,
     shape::{Count, Field, Object, Shape},
 };
 use quorid_api::proto::{UiRule, ui_rule::Source};
@@ -29,11 +28,6 @@ use super::{
     password,
 };
 
-/// A message of the API.
-pub(crate) trait WithFlags: Message + Name + Default + 'static {}
-
-impl<M: Message + Name + Default + 'static> WithFlags for M {}
-
 /// A flag for each field of `M` that has the option `ui`.
 ///
 /// A flag replaces the field's value, and `''` clears it. A list takes one flag for each entry, and
@@ -43,7 +37,7 @@ pub(crate) struct Flags<M> {
     message: PhantomData<fn() -> M>,
 }
 
-impl<M: WithFlags> Flags<M> {
+impl<M: ApiMessage> Flags<M> {
     /// Returns a message with the given values, and the names of their fields. Reads the files that
     /// the flags name.
     pub(crate) fn read(&self) -> CommandResult<(M, FieldMask)> {
@@ -68,7 +62,11 @@ impl<M: WithFlags> Flags<M> {
                 .is_some_and(|heading| SHARED_HEADINGS.contains(&heading))
         });
         let shared: Vec<_> = shared.map(|arg| arg.get_id().clone()).collect();
-        command = command.args(with_flags(&object).map(|field| argument(field, &object)));
+        let mut args: Vec<_> = with_flags(&object)
+            .map(|field| argument(field, &object))
+            .collect();
+        args.sort_by_key(|arg| arg.get_help_heading() == Some("Advanced"));
+        command = command.args(args);
         // Headings appear in the order of their flags, and `mut_arg` moves a flag to the end.
         for id in shared {
             command = command.mut_arg(id, |arg| arg);
@@ -84,7 +82,7 @@ impl<M> fmt::Debug for Flags<M> {
     }
 }
 
-impl<M: WithFlags> Args for Flags<M> {
+impl<M: ApiMessage> Args for Flags<M> {
     fn augment_args(command: Command) -> Command {
         // Decoding the API's descriptors would otherwise slow down the start of every command.
         command.defer(Self::add_to)
@@ -178,6 +176,12 @@ fn value(field: &Field, matches: &ArgMatches) -> CommandResult<Value> {
     for given in matches.get_raw(&field.flag()).into_iter().flatten() {
         if !given.is_empty() {
             texts.push(text(field, given)?);
+        } else if field.rule.input && field.count == Count::List {
+            // A shorthand such as `--domain` has no stored value that could be cleared.
+            return Err(CommandFailure::usage(format!(
+                "--{} cannot be empty",
+                field.flag()
+            )));
         }
     }
     Ok(match field.count {
