@@ -226,7 +226,7 @@ video-check: ## Check docs/video/quorid.mp4: length, sound, captions, words
 clean: ## Remove everything that was built
 	$(CARGO) clean
 	cd fuzz && $(CARGO) clean --target-dir target
-	rm -f clients/python/src/quorid/v1/*_pb2.py*
+	rm -f clients/python/src/quorid/v1/*_pb2.py* clients/python/src/quorid/v1/_[a-z]*.py
 
 DAILY := demo cluster test check fix release
 DESCRIBE := awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "  make %-19s%s\n", $$1, $$2 }'

@@ -1,21 +1,25 @@
 """A proxy between a client and the cluster that loses responses or refuses requests."""
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
 import grpc
 from cluster import Cluster
+from google.protobuf import descriptor_pool
 from google.protobuf.any_pb2 import Any as AnyMessage
+from google.protobuf.message_factory import GetMessageClass
 from google.rpc.error_details_pb2 import ErrorInfo, RetryInfo
 from google.rpc.status_pb2 import Status
 
 import quorid
-from quorid.v1.accounts_pb2 import CreateAccountRequest
 from quorid.v1.cluster_pb2 import ClusterView, Server
 
 LOST = "LOST"
 """Tells the proxy to make the requested change but to drop the response."""
+UNANSWERED = "UNANSWERED"
+"""Tells the proxy to drop the request, which looks like a lost response to the client."""
 TIMED_OUT = "TIMED_OUT"
 """Tells the proxy to answer as a server does when the time limit of a try has passed."""
 
@@ -30,7 +34,7 @@ def details(reason: str, **metadata: str) -> tuple[str, bytes]:
 
 
 class Relay(grpc.GenericRpcHandler):
-    """Forwards `CreateAccount` calls as an operator. `answers` has a `LOST` or a refusal reason for each call."""
+    """Forwards calls as an operator. `answers` has a `LOST` or a refusal reason for each call."""
 
     def __init__(self, cluster: Cluster, answers: Sequence[str]) -> None:
         self._cluster = cluster
@@ -39,6 +43,8 @@ class Relay(grpc.GenericRpcHandler):
         """The revision that the proxy reports in its view of the cluster."""
         self.request_ids: list[str] = []
         """Request ids of the calls that the proxy received."""
+        self.methods: list[str] = []
+        """gRPC paths of these calls."""
         self.timeouts: list[float] = []
         """Time limits of these calls, in seconds."""
         self.peers: list[str] = []
@@ -69,27 +75,29 @@ class Relay(grpc.GenericRpcHandler):
         """Returns the proxy's handler for a gRPC call."""
         if handler_call_details.method == "/quorid.v1.Cluster/GetCluster":
             return grpc.unary_unary_rpc_method_handler(self._get_cluster)
-        return grpc.unary_unary_rpc_method_handler(self._create_account)
+        return grpc.unary_unary_rpc_method_handler(partial(self._forward, handler_call_details.method))
 
     async def _get_cluster(self, _: bytes, context: grpc.aio.ServicerContext[bytes, bytes]) -> bytes:
         await context.send_initial_metadata((("quorid-revision", str(self.revision)),))
         return ClusterView(servers=[Server(id=1, client_address=self.address)]).SerializeToString()
 
-    async def _create_account(self, message: bytes, context: grpc.aio.ServicerContext[bytes, bytes]) -> bytes:
-        request = CreateAccountRequest.FromString(message)
-        self.request_ids.append(request.request_id)
+    async def _forward(self, path: str, message: bytes, context: grpc.aio.ServicerContext[bytes, bytes]) -> bytes:
+        method = descriptor_pool.Default().FindMethodByName(path[1:].replace("/", "."))
+        request = GetMessageClass(method.input_type).FromString(message)
+        self.methods.append(path)
+        self.request_ids.append(getattr(request, "request_id", ""))
         self.authorizations += [value for name, value in context.invocation_metadata() or () if name == "authorization"]
         answer = self._answers.pop(0) if self._answers else None
         self.timeouts.append(context.time_remaining() or 0.0)
         self.peers.append(context.peer())
         if answer == TIMED_OUT:
             await context.abort(grpc.StatusCode.DEADLINE_EXCEEDED, "too slow")
+        if answer == UNANSWERED:
+            await context.abort(grpc.StatusCode.UNAVAILABLE, "the request was lost")
         if answer not in (None, LOST):
             code = grpc.StatusCode.FAILED_PRECONDITION
             await context.abort(code, "refused", (details(answer),))
-        account = await self._operator.create_account(
-            request.account.login_name, request.account.real_name, request_id=request.request_id
-        )
+        response: bytes = (await self._operator.call(request)).SerializeToString()
         if answer == LOST:
             await context.abort(grpc.StatusCode.UNAVAILABLE, "the response was lost")
-        return account.SerializeToString()
+        return response

@@ -13,6 +13,7 @@ from quorid._client import Client
 from quorid._requests import attributes_of
 from quorid._sync import SyncClient
 from quorid.errors import QuoridError, Rejected, Unavailable
+from quorid.v1._api import Api, SyncApi
 from quorid.v1.accounts_pb2 import Account
 from quorid.v1.changes_pb2 import Change
 from quorid.v1.deleted_pb2 import DeletedObject
@@ -20,6 +21,7 @@ from quorid.v1.groups_pb2 import Group, Member
 
 __all__ = [
     "Account",
+    "Api",
     "Change",
     "Client",
     "DeletedObject",
@@ -28,6 +30,7 @@ __all__ = [
     "QuoridError",
     "Read",
     "Rejected",
+    "SyncApi",
     "SyncClient",
     "Unavailable",
     "attributes_of",

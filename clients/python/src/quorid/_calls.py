@@ -1,17 +1,18 @@
-"""Calls to the cluster: reads, lists in pages, changes with retries, and the stream of changes."""
+"""Calls to the cluster: reads, changes with retries, and the stream of changes."""
 
 from __future__ import annotations
 
 import enum
 import math
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, Callable
 from dataclasses import dataclass, replace
-from typing import TypeVar
+from typing import Any
 
 import grpc
 from google.protobuf.message import Message
 
 from quorid._cluster import Answer, Cluster
+from quorid._method import Method
 from quorid._requests import new_request_id
 from quorid._tries import Tries
 from quorid.errors import Rejected
@@ -20,83 +21,16 @@ from quorid.v1.accounts_pb2 import (
     CONSISTENCY_LEASED,
     CONSISTENCY_LINEARIZABLE,
     CONSISTENCY_STALE,
-    CheckPasswordRequest,
-    CreateAccountRequest,
-    DeleteAccountRequest,
-    GetAccountRequest,
-    ListAccountsRequest,
-    ListAccountsResponse,
     ReadOptions,
-    UpdateAccountRequest,
 )
-from quorid.v1.changes_pb2 import (
-    Change,
-    ListChangesRequest,
-    ListHistoryRequest,
-    ListHistoryResponse,
-    RevertChangeRequest,
-    WatchChangesRequest,
-    WatchChangesResponse,
-)
+from quorid.v1.changes_pb2 import Change, WatchChangesRequest, WatchChangesResponse
 from quorid.v1.cluster_pb2 import ClusterView, GetClusterRequest
-from quorid.v1.deleted_pb2 import ListDeletedRequest, ListDeletedResponse, RestoreRequest
-from quorid.v1.factors_pb2 import ListFactorsRequest, ResetFactorsRequest
-from quorid.v1.groups_pb2 import (
-    ChangeMembersRequest,
-    CreateGroupRequest,
-    DeleteGroupRequest,
-    GetGroupRequest,
-    ListGroupsRequest,
-    ListGroupsResponse,
-    ListMembersRequest,
-    ListMembersResponse,
-    UpdateGroupRequest,
-)
-from quorid.v1.reports_pb2 import (
-    ListAccessChangesRequest,
-    ListAccessChangesResponse,
-    ListAccessRequest,
-    ListAccessResponse,
-)
-from quorid.v1.requests_pb2 import ValidateRequest, ValidateResponse
+from quorid.v1.requests_pb2 import ValidateRequest
 
-PagedRequest = ListAccountsRequest | ListGroupsRequest | ListMembersRequest | ListHistoryRequest | ListDeletedRequest
-ReadRequest = (
-    PagedRequest | GetAccountRequest | CheckPasswordRequest | GetGroupRequest | ListChangesRequest | ListFactorsRequest
-)
-WriteRequest = (
-    CreateAccountRequest
-    | UpdateAccountRequest
-    | DeleteAccountRequest
-    | CreateGroupRequest
-    | UpdateGroupRequest
-    | DeleteGroupRequest
-    | ChangeMembersRequest
-    | RestoreRequest
-    | RevertChangeRequest
-    | ResetFactorsRequest
-)
-VALIDATED = {
-    "Accounts/CreateAccount": "create_account",
-    "Accounts/UpdateAccount": "update_account",
-    "Accounts/DeleteAccount": "delete_account",
-    "Groups/CreateGroup": "create_group",
-    "Groups/UpdateGroup": "update_group",
-    "Groups/DeleteGroup": "delete_group",
-    "Groups/ChangeMembers": "change_members",
-    "Factors/ResetFactors": "reset_factors",
-}
-"""Methods that a server can validate, with their fields in `ValidateRequest`."""
-
-Page = TypeVar(
-    "Page",
-    ListAccountsResponse,
-    ListGroupsResponse,
-    ListMembersResponse,
-    ListHistoryResponse,
-    ListDeletedResponse,
-)
-ReportPage = TypeVar("ReportPage", ListAccessResponse, ListAccessChangesResponse)
+# Time that a server allows for a call with the option `bulk`, such as an import, in seconds.
+BULK_DEADLINE = 3600.0
+# Consistencies with which a read does not need the leader.
+AT_ANY_SERVER = (CONSISTENCY_AT_LEAST_REVISION, CONSISTENCY_STALE, CONSISTENCY_LEASED)
 
 
 class Read(enum.Enum):
@@ -121,59 +55,55 @@ class Calls:
     attempt_timeout: float
     dry_run: bool = False
     """Whether changes are only validated."""
+    read: Read = Read.LINEARIZABLE
+    """Consistency of the reads whose request does not set one."""
+    quick: bool = False
+    """Whether the calls are known to be fast. Otherwise, only reads with a consistency have `attempt_timeout`."""
 
-    async def read(self, read: Read, method: str, request: ReadRequest, answer: type[Answer]) -> Answer:
-        """Sends a read to a server that can answer it with the requested consistency."""
-        match read:
+    async def call(self, original: Message) -> Any:
+        """Calls the method that takes this request, with the routing and retries that are right for it."""
+        method = Method.taking(original)
+        # The caller may send the request again, which must not reuse a generated request ID.
+        request: Any = type(original)()
+        request.CopyFrom(original)
+        has_consistency = method.is_read and method.has("read")
+        calls = self
+        if method.http.bulk:
+            calls = replace(calls, deadline=max(calls.deadline, BULK_DEADLINE))
+        if method.http.bulk or not (self.quick or has_consistency):
+            calls = replace(calls, attempt_timeout=calls.deadline)
+
+        if method.is_read:
+            if has_consistency and not request.HasField("read"):
+                request.read.CopyFrom(self._read_options())
+            to_leader = not has_consistency or request.read.consistency not in AT_ANY_SERVER
+            tries = Tries(self.cluster, calls.deadline, to_leader=to_leader)
+        elif self.dry_run:
+            return await self._validate(method, request)
+        elif method.has("request_id"):
+            return await calls._write_once(method.path, request, method.response)
+        else:
+            tries = Tries(self.cluster, calls.deadline, to_leader=True, is_write=True, repeatable=method.is_repeatable)
+        return await calls._call(tries, method.path, request, method.response)
+
+    def _read_options(self) -> ReadOptions:
+        match self.read:
             case Read.LINEARIZABLE:
-                options = ReadOptions(consistency=CONSISTENCY_LINEARIZABLE)
+                return ReadOptions(consistency=CONSISTENCY_LINEARIZABLE)
             case Read.SESSION:
-                options = ReadOptions(consistency=CONSISTENCY_AT_LEAST_REVISION, min_revision=self.cluster.revision)
+                return ReadOptions(consistency=CONSISTENCY_AT_LEAST_REVISION, min_revision=self.cluster.revision)
             case Read.STALE:
-                options = ReadOptions(consistency=CONSISTENCY_STALE)
+                return ReadOptions(consistency=CONSISTENCY_STALE)
             case Read.LEASED:
-                options = ReadOptions(consistency=CONSISTENCY_LEASED)
-        request.read.CopyFrom(options)
-        tries = Tries(self.cluster, self.deadline, to_leader=read is Read.LINEARIZABLE)
-        return await self._call(tries, method, request, answer)
-
-    async def report(self, method: str, request: Message, answer: type[Answer]) -> Answer:
-        """Asks for a report. It may take seconds, so one try gets all the time."""
-        return await replace(self, attempt_timeout=self.deadline).ask_leader(method, request, answer)
-
-    async def report_pages(
-        self, method: str, request: ListAccessRequest | ListAccessChangesRequest, answer: type[ReportPage]
-    ) -> AsyncGenerator[ReportPage, None]:
-        """Yields all pages of a report."""
-        while True:
-            response = await self.report(method, request, answer)
-            yield response
-            request.query.page_token = response.page.next_page_token
-            if not request.query.page_token:
-                return
-
-    async def ask_leader(self, method: str, request: Message, answer: type[Answer]) -> Answer:
-        """Sends a request that changes nothing, and has no choice of consistency, to the leader."""
-        return await self._call(Tries(self.cluster, self.deadline, to_leader=True), method, request, answer)
+                return ReadOptions(consistency=CONSISTENCY_LEASED)
 
     async def learn_revision(self) -> None:
         """Asks any server for the directory's revision."""
         tries = Tries(self.cluster, self.deadline, to_leader=False)
         await self._call(tries, "Cluster/GetCluster", GetClusterRequest(), ClusterView)
 
-    async def pages(self, read: Read, method: str, request: PagedRequest, answer: type[Page]) -> AsyncIterator[Page]:
-        """Yields the pages of a list. The deadline applies to each page separately."""
-        while True:
-            page = await self.read(read, method, request, answer)
-            yield page
-            if not page.next_page_token:
-                return
-            request.page_token = page.next_page_token
-
-    async def write(self, method: str, request: WriteRequest, answer: type[Answer]) -> Answer:
+    async def _write_once(self, method: str, request: Any, answer: type[Answer]) -> Answer:
         """Sends a request that changes data. All tries have the same request id, so the change is made only once."""
-        if self.dry_run:
-            return await self._validate(method, request, answer)
         if request.request_id:
             return await self._call(self._tries_of(request, self.deadline), method, request, answer)
         tries = self._tries_of(request, self.deadline)
@@ -194,15 +124,15 @@ class Calls:
             request.request_id = new_request_id(int(begins) - 1 if begins else self.cluster.revision)
         return await self._call(self._tries_of(request, tries.time_left), method, request, answer)
 
-    async def _validate(self, method: str, request: WriteRequest, answer: type[Answer]) -> Answer:
+    async def _validate(self, method: Method, request: Message) -> Any:
         """Lets the leader validate a change without making it."""
-        if method not in VALIDATED:
-            raise NotImplementedError(f"{method} cannot be validated without making the change")
+        if method.validation is None:
+            raise NotImplementedError(f"{method.path} cannot be validated without making the change")
         change = ValidateRequest()
-        getattr(change, VALIDATED[method]).CopyFrom(request)
-        validated = await self.ask_leader("Requests/Validate", change, ValidateResponse)
+        getattr(change, method.validation).CopyFrom(request)
+        validated = await self.call(change)
         result = getattr(validated, validated.WhichOneof("result") or "")
-        assert isinstance(result, answer)
+        assert isinstance(result, method.response)
         return result
 
     async def changes(self, since: int | None) -> AsyncGenerator[Change, None]:
@@ -231,8 +161,8 @@ class Calls:
             except grpc.aio.AioRpcError as error:
                 tries.failed(server, error, sent=sent)
 
-    def _tries_of(self, request: WriteRequest, deadline: float) -> Tries:
-        return Tries(self.cluster, deadline, to_leader=True, request_id=request.request_id)
+    def _tries_of(self, request: Any, deadline: float) -> Tries:
+        return Tries(self.cluster, deadline, to_leader=True, is_write=True, request_id=request.request_id)
 
     async def _call(
         self,

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import dataclasses
-import os
 from collections.abc import AsyncGenerator, Iterable
 from datetime import datetime
-from typing import Literal, Self
+from typing import Any, Literal, Self
 
-from google.protobuf.empty_pb2 import Empty
 from google.protobuf.field_mask_pb2 import FieldMask
+from google.protobuf.message import Message
 
 from quorid._calls import Calls, Read
 from quorid._cluster import Cluster
-from quorid._login import File, addresses, authorization, credentials
+from quorid._login import File, addresses, authorization, credentials, environment_arguments
 from quorid._requests import (
     Values,
     account_name,
@@ -25,47 +25,24 @@ from quorid._requests import (
     new_request_id,
     not_empty,
 )
+from quorid.errors import Rejected
+from quorid.v1._api import Api
 from quorid.v1.accounts_pb2 import (
     ACCOUNT_KINDS_PERSONS,
     ACCOUNT_KINDS_SERVICES,
     ACCOUNT_KINDS_UNSPECIFIED,
     Account,
-    CheckPasswordRequest,
-    CreateAccountRequest,
-    DeleteAccountRequest,
-    GetAccountRequest,
-    ListAccountsRequest,
-    ListAccountsResponse,
-    UpdateAccountRequest,
 )
 from quorid.v1.changes_pb2 import (
     Change,
-    ListChangesRequest,
-    ListChangesResponse,
-    ListHistoryRequest,
-    ListHistoryResponse,
-    RevertChangeRequest,
 )
 from quorid.v1.deleted_pb2 import (
     DeletedObject,
-    ListDeletedRequest,
-    ListDeletedResponse,
-    RestoreRequest,
-    RestoreResponse,
 )
-from quorid.v1.factors_pb2 import ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse
+from quorid.v1.factors_pb2 import ListFactorsResponse, ResetFactorsResponse
 from quorid.v1.groups_pb2 import (
-    ChangeMembersRequest,
-    CreateGroupRequest,
-    DeleteGroupRequest,
-    GetGroupRequest,
     Group,
-    ListGroupsRequest,
-    ListGroupsResponse,
-    ListMembersRequest,
-    ListMembersResponse,
     Member,
-    UpdateGroupRequest,
 )
 from quorid.v1.reports_pb2 import (
     AccessEffects,
@@ -74,10 +51,9 @@ from quorid.v1.reports_pb2 import (
     ListAccessChangesResponse,
     ListAccessRequest,
     ListAccessResponse,
-    PreviewAccessRequest,
 )
 from quorid.v1.requests_pb2 import ValidateRequest
-from quorid.v1.sso_pb2 import ClaimsPreview, PreviewClaimsRequest
+from quorid.v1.sso_pb2 import ClaimsPreview
 
 KINDS = {None: ACCOUNT_KINDS_UNSPECIFIED, "person": ACCOUNT_KINDS_PERSONS, "service": ACCOUNT_KINDS_SERVICES}
 
@@ -99,7 +75,7 @@ class Client:
         self,
         servers: str | Iterable[str],
         *,
-        ca: File,
+        ca: File | None = None,
         cert: File | None = None,
         key: File | None = None,
         user: str | None = None,
@@ -109,10 +85,11 @@ class Client:
         attempt_timeout: float = 2.0,
         any_server: bool = False,
     ) -> None:
-        """Operators pass `cert` and `key`; accounts pass `user` and `password`, or `token`.
+        """Admins pass `cert` and `key`; accounts pass `user` and `password`, or `token`.
 
         servers: addresses of some servers of the cluster, `host:port`, as a list or separated by commas.
-        ca: PEM file with the certificate of the cluster's authority.
+        ca: PEM file with the certificate of the cluster's CA. By default, the client trusts the system's CAs and uses
+        only `servers`, because those CAs do not cover the internal addresses of the cluster.
         deadline: time limit for a call with all its retries, in seconds.
         attempt_timeout: time limit for the first try at each server, in seconds. It doubles after each timeout.
         any_server: use only `servers`, and send every call to any of them. For servers behind a load balancer.
@@ -121,7 +98,7 @@ class Client:
             addresses(servers),
             credentials(ca, cert, key),
             authorization(user, password, token),
-            any_server=any_server,
+            any_server=any_server or ca is None,
         )
         self._calls = Calls(cluster, deadline, attempt_timeout)
 
@@ -129,19 +106,13 @@ class Client:
     def from_environment(cls) -> Self:
         """Creates a client from the environment variables of the command line, which `quorid demo` prints.
 
-        They are QUORID_SERVERS, QUORID_CA, QUORID_CERT, QUORID_KEY, QUORID_USER and QUORID_USER_PASSWORD.
+        They are QUORID_SERVERS, QUORID_ANY_SERVER, QUORID_CA, QUORID_CERT, QUORID_KEY, QUORID_USER,
+        QUORID_USER_PASSWORD and QUORID_USER_PASSWORD_FILE. QUORID_TOKEN overrides any other login.
+
+        Without QUORID_SERVERS, the client also reads ~/.config/quorid/client.toml, or the file in QUORID_CONFIG. A
+        login in the environment replaces the file's.
         """
-        given = os.environ
-        if missing := [name for name in ("QUORID_SERVERS", "QUORID_CA") if not given.get(name)]:
-            raise ValueError(f"{' and '.join(missing)} must be set")
-        return cls(
-            given["QUORID_SERVERS"],
-            ca=given["QUORID_CA"],
-            cert=given.get("QUORID_CERT"),
-            key=given.get("QUORID_KEY"),
-            user=given.get("QUORID_USER"),
-            password=given.get("QUORID_USER_PASSWORD"),
-        )
+        return cls(**environment_arguments())
 
     async def __aenter__(self) -> Self:
         return self
@@ -152,6 +123,23 @@ class Client:
     async def close(self) -> None:
         """Closes the connections to the servers."""
         await self._calls.cluster.close()
+
+    @property
+    def api(self) -> Api:
+        """Every method of the API except the streams, such as `client.api.get_app(name="wiki")`."""
+        return Api(self._calls)
+
+    async def call(self, request: Message) -> Any:
+        """Sends a request message as it is, and returns the response, which is one page of a list.
+
+        An empty `request_id` is filled in, so that the change is made once. A change without that field is repeated
+        only if that is harmless; otherwise a lost response raises `Unavailable` with `outcome_unknown`.
+        """
+        return await self._calls.call(request)
+
+    def _quick(self, read: Read = Read.LINEARIZABLE) -> Api:
+        """Returns the API for fast calls, which try another server after `attempt_timeout`."""
+        return Api(dataclasses.replace(self._calls, read=read, quick=True))
 
     def with_deadline(self, seconds: float) -> Self:
         """Returns the same client, with the same connections, but another deadline for each call and its retries."""
@@ -207,10 +195,21 @@ class Client:
     async def get_account(self, account: str, *, with_groups: bool = False, read: Read = Read.LINEARIZABLE) -> Account:
         """Returns an account, without the data that the client may not see.
 
+        account: a username, ID or email address. A username takes precedence over another user's email address.
         with_groups: also return the names of its groups and the day of its last login.
         """
-        request = GetAccountRequest(name=account_name(account), with_groups=with_groups)
-        return await self._calls.read(read, "Accounts/GetAccount", request, Account)
+        api = self._quick(read)
+        try:
+            return await api.get_account(name=account_name(account), with_groups=with_groups)
+        except Rejected as error:
+            if "@" not in account or error.reason not in ("ACCOUNT_NOT_FOUND", "INVALID_LOGIN_NAME"):
+                raise
+            quoted = account.replace("\\", "\\\\").replace('"', '\\"')
+            # A client may be allowed to read accounts, but not to search by email address.
+            with contextlib.suppress(Rejected):
+                async for owner in api.list_accounts(filter=f'mail="{quoted}"'):
+                    return await api.get_account(name=owner.name, with_groups=with_groups)
+            raise
 
     async def accounts(
         self,
@@ -223,10 +222,8 @@ class Client:
 
         where: filter such as `department=Sales and not title=*`; docs/reference/attributes.md describes the syntax.
         """
-        request = ListAccountsRequest(filter=where, kinds=KINDS[kind])
-        async for page in self._calls.pages(read, "Accounts/ListAccounts", request, ListAccountsResponse):
-            for account in page.accounts:
-                yield account
+        async for account in self._quick(read).list_accounts(filter=where, kinds=KINDS[kind]):
+            yield account
 
     async def create_account(
         self,
@@ -247,14 +244,13 @@ class Client:
             kind="service" if service else "",
             attributes=attributes_of_new(attributes),
         )
-        request = CreateAccountRequest(
+        return await self._quick().create_account(
             account=account,
             password=not_empty(password),
             password_hash=not_empty(password_hash),
             assign_posix_number=assign_posix_number,
             request_id=request_id,
         )
-        return await self._calls.write("Accounts/CreateAccount", request, Account)
 
     async def update_account(
         self,
@@ -288,7 +284,7 @@ class Client:
             "real_name": real_name is not None,
             "password": remove_password or new_password is not None or new_password_hash is not None,
         }
-        request = UpdateAccountRequest(
+        return await self._quick().update_account(
             account=Account(name=account_name(account), login_name=login_name, real_name=real_name, etag=etag),
             update_mask=FieldMask(paths=[name for name, changes in named.items() if changes]),
             edits=edits(attributes, add, remove, assign_posix_number),
@@ -297,7 +293,6 @@ class Client:
             current_password=current_password,
             request_id=request_id,
         )
-        return await self._calls.write("Accounts/UpdateAccount", request, Account)
 
     async def delete_account(
         self,
@@ -308,36 +303,29 @@ class Client:
         request_id: str | None = None,
     ) -> None:
         """Deletes an account. For a limited time, `restore_account` can restore it."""
-        request = DeleteAccountRequest(
+        await self._quick().delete_account(
             name=account_name(account), current_password=current_password, etag=etag, request_id=request_id
         )
-        await self._calls.write("Accounts/DeleteAccount", request, Empty)
 
     async def check_password(self, account: str, password: str, *, read: Read = Read.LINEARIZABLE) -> Account:
         """Checks a password and returns its account. Raises `WrongPassword` also if the account may not log in."""
-        request = CheckPasswordRequest(name=account_name(account), password=password)
-        return await self._calls.read(read, "Accounts/CheckPassword", request, Account)
+        return await self._quick(read).check_password(name=account_name(account), password=password)
 
     # Methods for groups
 
     async def get_group(self, group: str, *, read: Read = Read.LINEARIZABLE) -> Group:
         """Returns a group with the names of the groups that it is a member of."""
-        request = GetGroupRequest(name=group_name(group), with_groups=True)
-        return await self._calls.read(read, "Groups/GetGroup", request, Group)
+        return await self._quick(read).get_group(name=group_name(group), with_groups=True)
 
     async def groups(self, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[Group, None]:
         """Yields all groups that the client may see, in the order of their names."""
-        request = ListGroupsRequest()
-        async for page in self._calls.pages(read, "Groups/ListGroups", request, ListGroupsResponse):
-            for group in page.groups:
-                yield group
+        async for group in self._quick(read).list_groups():
+            yield group
 
     async def members(self, group: str, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[Member, None]:
         """Yields the direct members of a group: accounts and groups."""
-        request = ListMembersRequest(name=group_name(group))
-        async for page in self._calls.pages(read, "Groups/ListMembers", request, ListMembersResponse):
-            for member in page.members:
-                yield member
+        async for member in self._quick(read).list_members(name=group_name(group)):
+            yield member
 
     async def create_group(
         self,
@@ -353,13 +341,12 @@ class Client:
         members: login names or ids of accounts, and groups as `groups/name:staff`. If one is refused, no group is
         created.
         """
-        request = CreateGroupRequest(
+        return await self._quick().create_group(
             group=Group(group_name=name, attributes=attributes_of_new(attributes)),
             assign_posix_number=assign_posix_number,
             members=[*map(account_name, listed(members))],
             request_id=request_id,
         )
-        return await self._calls.write("Groups/CreateGroup", request, Group)
 
     async def update_group(
         self,
@@ -382,7 +369,7 @@ class Client:
         added, removed = [*map(account_name, listed(add_members))], [*map(account_name, listed(remove_members))]
         if not changes and (added or removed):
             return await self.change_members(group, add=added, remove=removed, etag=etag, request_id=request_id)
-        request = UpdateGroupRequest(
+        return await self._quick().update_group(
             name=group_name(group),
             edits=changes,
             add_members=added,
@@ -390,7 +377,6 @@ class Client:
             etag=etag,
             request_id=request_id,
         )
-        return await self._calls.write("Groups/UpdateGroup", request, Group)
 
     async def change_members(
         self,
@@ -408,37 +394,32 @@ class Client:
         add, remove: login names or ids of accounts.
         add_groups, remove_groups: names or ids of groups.
         """
-        request = ChangeMembersRequest(
+        return await self._quick().change_members(
             name=group_name(group),
             add=[*map(account_name, listed(add)), *map(group_name, listed(add_groups))],
             remove=[*map(account_name, listed(remove)), *map(group_name, listed(remove_groups))],
             etag=etag,
             request_id=request_id,
         )
-        return await self._calls.write("Groups/ChangeMembers", request, Group)
 
     async def delete_group(self, group: str, *, etag: str | None = None, request_id: str | None = None) -> None:
         """Deletes a group, but not its members. For a limited time, `restore_group` can restore the group."""
-        request = DeleteGroupRequest(name=group_name(group), etag=etag, request_id=request_id)
-        await self._calls.write("Groups/DeleteGroup", request, Empty)
+        await self._quick().delete_group(name=group_name(group), etag=etag, request_id=request_id)
 
     # Methods for second factors
 
     async def list_factors(self, account: str, *, read: Read = Read.LINEARIZABLE) -> ListFactorsResponse:
         """Returns the second factors and remembered devices of an account, without their secrets."""
-        request = ListFactorsRequest(account=account_name(account))
-        return await self._calls.read(read, "Factors/ListFactors", request, ListFactorsResponse)
+        return await self._quick(read).list_factors(account=account_name(account))
 
     async def reset_factors(self, account: str, *, request_id: str | None = None) -> ResetFactorsResponse:
         """Removes all second factors and remembered devices of an account, and ends its sessions.
 
         The response says whether the owner of the account was told by mail, or why not.
         """
-        request = ResetFactorsRequest(account=account_name(account), request_id=request_id)
-        # The server answers after its mail server has. A short time limit for each try would cancel the mail, or send
+        # The server answers after its SMTP server has. A short time limit for each try would cancel the email, or send
         # it several times.
-        calls = dataclasses.replace(self._calls, attempt_timeout=self._calls.deadline)
-        return await calls.write("Factors/ResetFactors", request, ResetFactorsResponse)
+        return await self.api.reset_factors(account=account, request_id=request_id)
 
     # Methods for single sign-on
 
@@ -450,10 +431,9 @@ class Client:
         account: the person who logs in, or `app` itself for its client credentials.
         scope, resource: as in a request for tokens. A person's default scopes are `openid profile email phone groups`.
         """
-        request = PreviewClaimsRequest(
+        return await self._quick().preview_claims(
             app=account_name(app), account=account_name(account), scope=scope, resource=resource
         )
-        return await self._calls.ask_leader("Sso/PreviewClaims", request, ClaimsPreview)
 
     # Methods for reports about access
 
@@ -479,7 +459,7 @@ class Client:
             only_privileged=only_privileged,
             unused_since=unused_since,
         )
-        async for page in self._calls.report_pages("Reports/ListAccess", request, ListAccessResponse):
+        async for page in self._report_pages(request):
             yield page
 
     async def access_changes(
@@ -494,31 +474,35 @@ class Client:
         """Yields the pages of a report about who has gained and lost access. The rows are their `changes`."""
         query = _access_query(account, resource, until)
         request = ListAccessChangesRequest(query=query, since=since, with_renewals=with_renewals)
-        async for page in self._calls.report_pages("Reports/ListAccessChanges", request, ListAccessChangesResponse):
+        async for page in self._report_pages(request):
             yield page
 
     async def preview_access(self, changes: Iterable[ValidateRequest]) -> AccessEffects:
         """Returns who would gain and lose access by these changes, in their order. Changes nothing."""
-        return await self._calls.report("Reports/PreviewAccess", PreviewAccessRequest(changes=changes), AccessEffects)
+        return await self.api.preview_access(changes=changes)
+
+    async def _report_pages(self, request: ListAccessRequest | ListAccessChangesRequest) -> AsyncGenerator[Any, None]:
+        while True:
+            response = await self.call(request)
+            yield response
+            request.query.page_token = response.page.next_page_token
+            if not request.query.page_token:
+                return
 
     # Methods for deleted accounts and groups
 
     async def deleted(self, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[DeletedObject, None]:
         """Yields all deleted accounts and groups that can be restored."""
-        request = ListDeletedRequest()
-        async for page in self._calls.pages(read, "Deleted/ListDeleted", request, ListDeletedResponse):
-            for deleted in page.objects:
-                yield deleted
+        async for deleted in self._quick(read).list_deleted():
+            yield deleted
 
     async def restore_account(self, account: str, *, request_id: str | None = None) -> Account:
         """Restores a deleted account with its id, password and groups."""
-        request = RestoreRequest(name=account_name(account), request_id=request_id)
-        return (await self._calls.write("Deleted/Restore", request, RestoreResponse)).account
+        return (await self._quick().restore(name=account_name(account), request_id=request_id)).account
 
     async def restore_group(self, group: str, *, request_id: str | None = None) -> Group:
         """Restores a deleted group with its id and members."""
-        request = RestoreRequest(name=group_name(group), request_id=request_id)
-        return (await self._calls.write("Deleted/Restore", request, RestoreResponse)).group
+        return (await self._quick().restore(name=group_name(group), request_id=request_id)).group
 
     # Methods for the history of changes
 
@@ -526,30 +510,24 @@ class Client:
         """Yields all changes after the revision `since`, or all stored ones if it is 0. Ends after the latest one."""
         more = True
         while more:
-            request = ListChangesRequest(since_revision=since)
-            page = await self._calls.read(read, "Changes/ListChanges", request, ListChangesResponse)
+            page = await self._quick(read).list_changes(since_revision=since)
             for change in page.changes:
                 yield change
             since, more = page.revision, page.more
 
     async def account_history(self, account: str, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[Change, None]:
         """Yields the changes of an account and of its memberships in groups, newest first."""
-        request = ListHistoryRequest(name=account_name(account))
-        async for page in self._calls.pages(read, "Changes/ListHistory", request, ListHistoryResponse):
-            for change in page.changes:
-                yield change
+        async for change in self._quick(read).list_history(name=account_name(account)):
+            yield change
 
     async def group_history(self, group: str, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[Change, None]:
         """Yields the changes of a group, including added and removed members, newest first."""
-        request = ListHistoryRequest(name=group_name(group))
-        async for page in self._calls.pages(read, "Changes/ListHistory", request, ListHistoryResponse):
-            for change in page.changes:
-                yield change
+        async for change in self._quick(read).list_history(name=group_name(group)):
+            yield change
 
     async def revert_change(self, revision: int, *, request_id: str | None = None) -> Change:
         """Reverts the change that was made at a revision, unless a later change conflicts. Returns the new change."""
-        request = RevertChangeRequest(revision=revision, request_id=request_id)
-        return await self._calls.write("Changes/RevertChange", request, Change)
+        return await self._quick().revert_change(revision=revision, request_id=request_id)
 
     def watch_changes(self, since: int | None = None) -> AsyncGenerator[Change, None]:
         """Yields every change after a revision, once and in order, then each new change as it is made.

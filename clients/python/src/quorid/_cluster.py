@@ -39,6 +39,8 @@ CHANNEL_OPTIONS = (
     # The class `Tries` retries calls, not gRPC. The client connects to servers without an HTTP proxy.
     ("grpc.enable_retries", 0),
     ("grpc.enable_http_proxy", 0),
+    # An export is one response of any size.
+    ("grpc.max_receive_message_length", -1),
     # Despite its name, `min_reconnect_backoff_ms` is the time limit for a connection attempt. The two options after it
     # limit the pause between attempts.
     ("grpc.min_reconnect_backoff_ms", int(HANDSHAKE_TIMEOUT * 1000)),

@@ -4,13 +4,67 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterable, Mapping
+from typing import Any
 from uuid import UUID
 
+from google.protobuf.descriptor import Descriptor
+from google.protobuf.message import Message
+
+from quorid._method import Method, json_rule
 from quorid.v1.accounts_pb2 import Account, Attribute, AttributeEdit
 from quorid.v1.groups_pb2 import Group
+from quorid.v1.json_pb2 import JsonRule
 
-Values = Mapping[str, str | Iterable[str]]
-"""Attribute values by name: `{"title": "Engineer", "mail": ["ana@example.org", "a.lima@example.org"]}`."""
+Value = str | bool | int
+Values = Mapping[str, Value | Iterable[Value]]
+"""Attribute values by name: `{"disabled": True, "mail": ["ana@example.org", "a.lima@example.org"]}`."""
+
+# Fields that control a call, and so are never in its `update_mask`.
+CONTROLS = ("request_id", "update_mask", "etag", "dry_run")
+
+
+def complete(request: Any, arguments: Mapping[str, Any]) -> Message:
+    """Completes a request as the JSON API does: it expands names, and the given fields make the `update_mask`."""
+    _expand_names(request)
+    method = Method.taking(request)
+    if method.verb == "PATCH" and method.has("update_mask") and not request.HasField("update_mask"):
+        if body := method.http.body:
+            paths = _paths(getattr(request, body).DESCRIPTOR, arguments.get(body))
+        else:
+            paths = _paths(request.DESCRIPTOR, {name: value for name, value in arguments.items() if value is not None})
+        request.update_mask.paths.extend(paths)
+    completed: Message = request
+    return completed
+
+
+def _expand_names(message: Message) -> None:
+    """Replaces the names and IDs of accounts and groups with resource names."""
+    for field, value in message.ListFields():
+        if reference := json_rule(field).reference:
+            expand = account_name if reference == JsonRule.REFERENCE_ACCOUNT else group_name
+            if isinstance(value, str):
+                setattr(message, field.name, expand(value))
+            else:
+                value[:] = [expand(name) for name in value]
+        elif isinstance(value, Message):
+            _expand_names(value)
+
+
+def _paths(descriptor: Descriptor, given: Mapping[str, Any] | Message | None) -> list[str]:
+    """Returns the paths of the writable fields that a dictionary or message has."""
+    if isinstance(given, Message):
+        given = {field.name: value for field, value in given.ListFields()}
+    paths = []
+    for name, value in (given or {}).items():
+        field = descriptor.fields_by_name[name]
+        rule = json_rule(field)
+        if name in CONTROLS or (rule.output and not rule.compared):
+            continue
+        if rule.flatten and field.message_type:
+            paths += [f"{name}.{path}" for path in _paths(field.message_type, value)]
+        else:
+            paths.append(name)
+    return paths
 
 
 def attributes_of(thing: Account | Group) -> dict[str, list[str]]:
@@ -47,7 +101,7 @@ def new_request_id(revision: int) -> str:
 
 def attributes_of_new(given: Values | None) -> list[Attribute]:
     """Converts the attributes of a new account or group to messages of the API."""
-    return [Attribute(name=name, values=listed(of)) for name, of in (given or {}).items()]
+    return [Attribute(name=name, values=_texts(of)) for name, of in (given or {}).items()]
 
 
 def edits(
@@ -55,7 +109,7 @@ def edits(
 ) -> list[AttributeEdit]:
     """Converts changes of attributes to edits of an existing account or group."""
     made = [
-        AttributeEdit(attribute=name, action=action, values=listed(of))
+        AttributeEdit(attribute=name, action=action, values=_texts(of))
         for action, given in (
             (AttributeEdit.ACTION_REPLACE, replaced),
             (AttributeEdit.ACTION_ADD, added),
@@ -69,6 +123,16 @@ def edits(
     if assign_posix_number:
         made.append(AttributeEdit(attribute="posix_number", action=AttributeEdit.ACTION_ASSIGN))
     return made
+
+
+def _texts(given: Value | Iterable[Value]) -> list[str]:
+    """Returns the values of an attribute as the texts that the API takes."""
+    texts = []
+    for value in [given] if isinstance(given, str | bytes) or not isinstance(given, Iterable) else given:
+        if not isinstance(value, Value):
+            raise TypeError(f"an attribute value must be str, bool or int, not {type(value).__name__}")
+        texts.append(str(value).lower() if isinstance(value, bool) else str(value))
+    return texts
 
 
 def listed(given: str | Iterable[str]) -> list[str]:

@@ -9,7 +9,9 @@ import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
+from quorid._api import iterate
 from quorid._client import Client
+from quorid.v1._api import SyncApi
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -28,25 +30,11 @@ def _waits(
 def _iterates(
     method: Callable[Concatenate[Client, P], AsyncGenerator[T, None]],
 ) -> Callable[Concatenate[SyncClient, P], Iterator[T]]:
-    def iterate(self: SyncClient, /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
-        items = method(self._client, *args, **kwargs)
+    def call(self: SyncClient, /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
+        return iterate(method(self._client, *args, **kwargs), self._run)
 
-        async def following() -> list[T]:
-            async for item in items:
-                return [item]
-            return []
-
-        async def end() -> None:
-            await items.aclose()
-
-        try:
-            while item := self._run(following()):
-                yield from item
-        finally:
-            self._run(end())
-
-    functools.update_wrapper(iterate, method)
-    return iterate
+    functools.update_wrapper(call, method)
+    return call
 
 
 class SyncClient:
@@ -90,6 +78,11 @@ class SyncClient:
         return other
 
     @property
+    def api(self) -> SyncApi:
+        """Like `Client.api`."""
+        return SyncApi(self._client._calls, self._run)
+
+    @property
     def session_revision(self) -> int:
         """Like `Client.session_revision`."""
         return self._client.session_revision
@@ -110,6 +103,7 @@ class SyncClient:
             running.cancel()  # Ctrl-C interrupts `result()`, but not the call.
             raise
 
+    call = _waits(Client.call)
     fresh_request_id = _waits(Client.fresh_request_id)
     get_account = _waits(Client.get_account)
     accounts = _iterates(Client.accounts)

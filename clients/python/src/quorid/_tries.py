@@ -35,9 +35,20 @@ NOTHING_DONE = {"NOT_LEADER", "NO_QUORUM", "BEHIND", "BUSY"}
 class Tries:
     """The tries of one call at the servers of a cluster."""
 
-    def __init__(self, cluster: Cluster, deadline: float, *, to_leader: bool, request_id: str | None = None) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        deadline: float,
+        *,
+        to_leader: bool,
+        is_write: bool = False,
+        repeatable: bool = True,
+        request_id: str | None = None,
+    ) -> None:
         self._cluster = cluster
         self._to_leader = to_leader
+        self._is_write = is_write
+        self._repeatable = repeatable
         self.request_id = request_id
         self._begun = time.monotonic()
         self._ends = self._begun + deadline
@@ -112,7 +123,9 @@ class Tries:
             self._cluster.note_refusal(server, term, refused.metadata.get("leader_address"))
         elif refused.reason not in NOTHING_DONE:
             server.note_failure()
-            self.outcome_unknown |= sent and self.request_id is not None
+            self.outcome_unknown |= sent and self._is_write
+            if self.outcome_unknown and not self._repeatable:
+                raise self._unavailable("no response arrived") from None
             if error.code() in TIMED_OUT and (sent or server.is_connected):
                 self._interruptions[server] += 1
             elif sent and not refused.reason:

@@ -39,10 +39,12 @@ class Unavailable(QuoridError):
         self.tries = dict(tries or {})
         """The last failure at each server, by the server's address."""
         self.request_id = request_id
-        """Request id with which the caller can repeat the change without making it twice; None if it got none yet."""
+        """Request id with which the caller can repeat the change without making it twice; None if it has none."""
         self.outcome_unknown = outcome_unknown
         """Whether the change may have been made or may still be made, because the response of a server is missing."""
-        if outcome_unknown:
+        if outcome_unknown and not request_id:
+            self.hint = "check whether the change was made before you repeat it"
+        elif outcome_unknown:
             self.hint = (
                 "the same call with request_id=error.request_id: it tells the outcome, and makes no change twice"
             )

@@ -1,1 +1,1 @@
-"""Messages of the API, generated from crates/api/proto when the package is built."""
+"""Messages and methods of the API, generated from crates/api/proto when the package is built."""
