@@ -15,7 +15,7 @@ mod live;
 pub mod reader;
 mod replicas;
 mod report;
-pub mod spec;
+pub(crate) mod spec;
 mod stored;
 
 pub use self::client::Client;

@@ -21,12 +21,15 @@ use std::{
     path::PathBuf,
 };
 
-use quorid_api::{Client, Password, Provider};
+use quorid_api::{
+    Client, Password, Provider,
+    proto::{BackupSettings, MailSettings, Source},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use toml::Spanned;
 
-pub use self::site::{BackupsEntry, MailEntry, SsoEntry};
+pub use self::site::SsoEntry;
 use super::resource::Resource;
 use crate::{
     Error, Result,
@@ -35,7 +38,6 @@ use crate::{
         entry::{Attributes, Entry, Values},
         schema::AttributeSpec,
     },
-    sources::spec::SourceSpec,
 };
 
 /// The first words of exports by versions 0.3 and 0.4, which have no `exported_from`.
@@ -71,10 +73,12 @@ pub struct Document {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, Entry<Values>>,
     pub sso: Option<Entry<SsoEntry>>,
+    /// The SMTP server, with all its settings.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub mail: Option<Entry<MailEntry>>,
+    pub mail: Option<Entry<Resource<MailSettings>>>,
+    /// Scheduled backups, with all their settings.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub backups: Option<Entry<BackupsEntry>>,
+    pub backups: Option<Entry<Resource<BackupSettings>>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attribute: Vec<Entry<AttributeSpec>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -88,7 +92,7 @@ pub struct Document {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub receiver: Vec<Entry<ReceiverEntry>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub source: Vec<Entry<SourceSpec>>,
+    pub source: Vec<Entry<Resource<Source>>>,
 }
 
 /// The part of the directory that a file describes completely.

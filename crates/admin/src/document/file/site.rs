@@ -1,8 +1,7 @@
-//! The entries of a file for the site: single sign-on, email and backups.
+//! The table `[sso]` of a file.
 
 use std::path::PathBuf;
 
-use quorid_api::Password;
 use quorid_directory::SiteText;
 use serde::{Deserialize, Serialize};
 
@@ -52,67 +51,4 @@ impl SsoEntry {
             SiteText::InvitationText => &mut self.invitation_text,
         }
     }
-}
-
-/// The mail server, with all its settings.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Mail"))]
-#[serde(deny_unknown_fields)]
-pub struct MailEntry {
-    /// Host and port.
-    pub server: String,
-    /// Sender of mails.
-    pub from: String,
-    /// starttls, implicit, or none for a relay on the same machine. The default is starttls.
-    pub tls: Option<String>,
-    /// User name for the login.
-    pub user: Option<String>,
-    /// File with the password or the client secret. Without one, the stored secret stays.
-    pub secret_file: Option<PathBuf>,
-    /// Token endpoint for a login by XOAUTH2.
-    pub token_address: Option<String>,
-    /// Client id at that endpoint.
-    pub client_id: Option<String>,
-    /// Scopes to ask that endpoint for.
-    pub scope: Option<String>,
-    /// The default is 600.
-    pub invitations_per_minute: Option<u32>,
-    /// The content of `secret_file`.
-    #[serde(skip)]
-    pub secret: Option<Password>,
-    /// Whether omitted keys keep their stored values instead of getting their defaults.
-    #[serde(skip)]
-    pub keeps_omitted: bool,
-}
-
-/// Scheduled backups, with all their settings.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Backups"))]
-#[serde(deny_unknown_fields)]
-pub struct BackupsEntry {
-    /// Public keys of age.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub recipients: Vec<String>,
-    /// The default is a day.
-    pub every_minutes: Option<u32>,
-    /// Number of backups that each place keeps. The default is 7.
-    pub keep: Option<u32>,
-    /// Endpoint, bucket and folder, such as `https://s3.example.org/backups/quorid`.
-    pub bucket: Option<String>,
-    /// The default is us-east-1.
-    pub region: Option<String>,
-    /// Id of the access key.
-    pub access_key: Option<String>,
-    /// Use temporary credentials instead of an access key: instance or web-identity.
-    pub role: Option<String>,
-    /// Whether the host in the URL names the bucket. Amazon's hosts are recognized without this.
-    pub virtual_hosted: Option<bool>,
-    /// File with the secret of the access key. Without one, the stored secret stays.
-    pub secret_file: Option<PathBuf>,
-    /// The content of `secret_file`.
-    #[serde(skip)]
-    pub secret: Option<Password>,
-    /// Whether omitted keys keep their stored values instead of getting their defaults.
-    #[serde(skip)]
-    pub keeps_omitted: bool,
 }

@@ -4,12 +4,12 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
 use super::*;
-use crate::json::{
-    ApiMessage,
-    shape::{Count, Field, Object, Shape},
+use crate::{
+    document::resource::Table,
+    json::shape::{Count, Field, Object, Shape},
 };
 
-impl<M: ApiMessage> JsonSchema for Resource<M> {
+impl<M: Table> JsonSchema for Resource<M> {
     fn schema_name() -> Cow<'static, str> {
         M::NAME.into()
     }
@@ -18,27 +18,37 @@ impl<M: ApiMessage> JsonSchema for Resource<M> {
         let object = Object::for_message::<M>().writable();
         let fields = object.keyed_fields().into_iter();
         let mut properties: Map<_, _> = fields
-            .map(|field| (field.key.clone(), field_schema(field)))
+            .map(|field| (field.key.clone(), field_schema::<M>(field)))
             .collect();
         let secret_file = json!({
             "description": "File with the secret. Without one, the stored secret stays.",
             "type": ["string", "null"],
         });
         properties.insert("secret_file".to_owned(), secret_file);
-        let mut attributes = generator.subschema_for::<Attributes>().to_value();
-        attributes["description"] = "Further attributes, such as disabled.".into();
-        properties.insert("attributes".to_owned(), attributes);
+        if M::EXTRA_KEYS.contains(&"ca_file") {
+            let ca_file = json!({
+                "description": "PEM file with the CA, instead of `ca`.",
+                "type": ["string", "null"],
+            });
+            properties.insert("ca_file".to_owned(), ca_file);
+        }
+        if M::EXTRA_KEYS.contains(&"attributes") {
+            let mut attributes = generator.subschema_for::<Attributes>().to_value();
+            attributes["description"] = "Further attributes, such as disabled.".into();
+            properties.insert("attributes".to_owned(), attributes);
+        }
+        let required = M::REQUIRED_KEYS;
         json_schema!({
             "description": object.description,
             "type": "object",
             "properties": properties,
-            "required": ["name"],
+            "required": required,
             "additionalProperties": false,
         })
     }
 }
 
-fn field_schema(field: &Field) -> Value {
+fn field_schema<M: Table>(field: &Field) -> Value {
     let kind = match field.shape {
         Shape::Bool => "boolean",
         Shape::Integer(_) => "integer",
@@ -47,6 +57,9 @@ fn field_schema(field: &Field) -> Value {
         Shape::AnyValue | Shape::AnyObject | Shape::Object(_) => "object",
     };
     let mut value = json!({"type": kind});
+    if let Shape::Integer(range) = &field.shape {
+        value["minimum"] = json!(range.min);
+    }
     if let Some(ui) = field.ui.as_ref().filter(|ui| !ui.choice.is_empty()) {
         value["examples"] = json!(ui.choice);
     }
@@ -55,7 +68,7 @@ fn field_schema(field: &Field) -> Value {
         Count::List => json!({"type": "array", "items": value}),
         Count::Map => json!({"type": "object", "additionalProperties": value}),
     };
-    if !field.rule.required {
+    if !M::REQUIRED_KEYS.contains(&field.key.as_str()) {
         schema["type"] = json!([schema["type"], "null"]);
     }
     schema["description"] = json!(field.description);
@@ -77,6 +90,34 @@ fn a_provider_is_written_with_all_keys_that_were_read() {
     let toml = toml::to_string(&document).expect("TOML");
     let again = Document::parse(&toml, "f").expect("valid");
     assert_eq!(json!(again.provider), json!([entry]));
+}
+
+#[test]
+fn email_backups_and_sources_are_written_with_all_keys_that_were_read() {
+    let file = json!({
+        "mail": {
+            "server": "mail.example:587", "from": "id@example.org", "tls": "implicit", "user": "id",
+            "secret_file": "secret", "token_address": "https://id.example", "client_id": "id",
+            "scope": "smtp", "invitations_per_minute": 5,
+        },
+        "backups": {
+            "recipients": ["age1"], "every_minutes": 60, "keep": 3, "bucket": "https://s3.example",
+            "region": "eu", "access_key": "id", "role": "instance", "virtual_hosted": true,
+            "secret_file": "secret",
+        },
+        "source": [{"name": "hr"}, {
+            "name": "corp", "urls": ["ldaps://a.example"], "ca_file": "ca.pem", "ca": "PEM\n",
+            "without_tls": true, "bind_dn": "cn=a", "secret_file": "secret", "base": "dc=a",
+            "user_filter": "(a=b)", "group_filter": "(c=d)", "mappings": ["a=b"], "ignored": ["c"],
+            "store_passwords": true, "every": "90m", "paused": true,
+        }],
+    });
+    let document = Document::parse(&file.to_string(), "f").expect("valid");
+    let toml = toml::to_string(&document).expect("TOML");
+    let again = json!(Document::parse(&toml, "f").expect("valid"));
+    for table in ["mail", "backups", "source"] {
+        assert_eq!(again[table], file[table]);
+    }
 }
 
 #[test]
@@ -129,6 +170,12 @@ fn unknown_keys_missing_names_and_repeated_apps_are_refused() {
         (
             r#"{"provider": [{"name": "a", "admits": ["a=b"], "admits": []}]}"#,
             "duplicate field `admits`",
+        ),
+        ("[mail]\nserver = \"a:25\"\n", "missing field `from`"),
+        ("[backups]\nca_file = \"a\"\n", "unknown field `ca_file`"),
+        (
+            "[[source]]\nname = \"a\"\nevery = \"15\"\n",
+            "every: expected a duration such as 90m",
         ),
         ("[settings]\nhistory = 1.5\n", "a whole number"),
         ("managed_by = \"\"\n", "needs a name"),

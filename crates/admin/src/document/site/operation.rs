@@ -15,7 +15,8 @@ use crate::{
     Change, Result,
     document::{
         difference::Difference,
-        file::{BackupsEntry, Document, MailEntry, Whole},
+        file::{Document, Whole},
+        resource::Resource,
     },
     model::entry::{Entry, non_default},
 };
@@ -49,7 +50,7 @@ pub(in crate::document) async fn email_and_backups(
 
 /// Compares the table `[mail]` with the stored settings and the stored secret's `fingerprint`.
 fn email_step(
-    entry: Option<&Entry<MailEntry>>,
+    entry: Option<&Entry<Resource<MailSettings>>>,
     before: MailSettings,
     fingerprint: &str,
 ) -> Option<Step> {
@@ -57,7 +58,7 @@ fn email_step(
         .map(|entry| email_settings(&entry.value, &before))
         .unwrap_or_default();
     let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-    let mut changes = compare(&email_entry(before), &email_entry(after.clone()));
+    let mut changes = compare(&Resource::new(before), &Resource::new(after.clone()));
     changes.extend(new_secret(secret, fingerprint));
     let request = ChangeSiteRequest {
         mail: Some(after),
@@ -69,7 +70,7 @@ fn email_step(
 
 /// Like [`email_step`], for the table `[backups]`.
 fn backups_step(
-    entry: Option<&Entry<BackupsEntry>>,
+    entry: Option<&Entry<Resource<BackupSettings>>>,
     before: BackupSettings,
     fingerprint: &str,
 ) -> Option<Step> {
@@ -78,7 +79,7 @@ fn backups_step(
         .unwrap_or_default();
     let secret = entry.and_then(|entry| entry.value.secret.as_ref());
     let drops_recipients = after.recipients.is_empty() && !before.recipients.is_empty();
-    let mut changes = compare(&backups_entry(before), &backups_entry(after.clone()));
+    let mut changes = compare(&Resource::new(before), &Resource::new(after.clone()));
     changes.extend(new_secret(secret, fingerprint));
     let request = ChangeSiteRequest {
         backups: Some(after),
@@ -95,11 +96,11 @@ fn backups_step(
 /// Adds the stored settings to a document, without their secrets.
 pub(in crate::document) async fn export(document: &mut Document, client: &Client) -> Result {
     let stored = client.site().await?;
-    document.mail = stored.mail.map(|email| email_entry(email).into());
+    document.mail = stored.mail.map(|email| Resource::new(email).into());
     let backups = stored
         .backups
         .filter(|backups| *backups != BackupSettings::default());
-    document.backups = backups.map(|backups| backups_entry(backups).into());
+    document.backups = backups.map(|backups| Resource::new(backups).into());
     Ok(())
 }
 
@@ -146,22 +147,22 @@ pub(super) fn compare<T: Serialize>(old: &T, new: &T) -> Vec<Change> {
 }
 
 /// The change to display if the file's secret does not have the `stored` fingerprint.
-fn new_secret(given: Option<&Password>, stored: &str) -> Option<Change> {
+pub(super) fn new_secret(given: Option<&Password>, stored: &str) -> Option<Change> {
     (secret_fingerprint(given?.reveal().as_bytes()) != stored)
         .then(|| Change::without_values("secret"))
 }
 
-fn reveal(secret: Option<&Password>) -> String {
+pub(super) fn reveal(secret: Option<&Password>) -> String {
     secret.map_or("", Password::reveal).to_owned()
 }
 
 /// The settings that an entry asks for. Omitted keys are reset, unless `keeps_omitted` is set, as
 /// it is for an export of another cluster.
-fn email_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
+fn email_settings(entry: &Resource<MailSettings>, stored: &MailSettings) -> MailSettings {
     // The values for the keys that the entry omits.
     let base = if !entry.keeps_omitted {
         MailSettings::default()
-    } else if entry.server == stored.server {
+    } else if entry.message.server == stored.server {
         stored.clone()
     } else {
         // The stored credentials are not for this server.
@@ -170,43 +171,18 @@ fn email_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
             ..MailSettings::default()
         }
     };
-    MailSettings {
-        server: entry.server.clone(),
-        from: entry.from.clone(),
-        tls: entry.tls.clone().unwrap_or_else(|| "starttls".to_owned()),
-        user: entry.user.clone().unwrap_or(base.user),
-        token_address: entry.token_address.clone().unwrap_or(base.token_address),
-        client_id: entry.client_id.clone().unwrap_or(base.client_id),
-        scope: entry.scope.clone().unwrap_or(base.scope),
-        invitations_per_minute: entry
-            .invitations_per_minute
-            .unwrap_or(base.invitations_per_minute),
+    let mut settings = entry.merged_with(&base);
+    if !entry.has("tls") {
+        settings.tls = "starttls".to_owned();
     }
-}
-
-fn email_entry(email: MailSettings) -> MailEntry {
-    MailEntry {
-        server: email.server,
-        from: email.from,
-        tls: non_default(email.tls),
-        user: non_default(email.user),
-        token_address: non_default(email.token_address),
-        client_id: non_default(email.client_id),
-        scope: non_default(email.scope),
-        invitations_per_minute: non_default(email.invitations_per_minute),
-        ..MailEntry::default()
-    }
+    settings
 }
 
 /// Like [`email_settings`], for backups.
-fn backup_settings(entry: &BackupsEntry, stored: &BackupSettings) -> BackupSettings {
-    let base = if !entry.keeps_omitted {
+fn backup_settings(entry: &Resource<BackupSettings>, stored: &BackupSettings) -> BackupSettings {
+    let mut base = if !entry.keeps_omitted {
         BackupSettings::default()
-    } else if entry
-        .bucket
-        .as_ref()
-        .is_none_or(|bucket| *bucket == stored.bucket)
-    {
+    } else if !entry.has("bucket") || entry.message.bucket == stored.bucket {
         stored.clone()
     } else {
         // The stored region and credentials are not for this bucket.
@@ -219,32 +195,42 @@ fn backup_settings(entry: &BackupsEntry, stored: &BackupSettings) -> BackupSetti
         }
     };
     // An access key and a role replace each other: naming either drops the stored pair.
-    let (access_key, role) = match (entry.access_key.clone(), entry.role.clone()) {
-        (None, None) => (base.access_key, base.role),
-        (key, role) => (key.unwrap_or_default(), role.unwrap_or_default()),
-    };
-    BackupSettings {
-        recipients: non_default(entry.recipients.clone()).unwrap_or(base.recipients),
-        every_minutes: entry.every_minutes.unwrap_or(base.every_minutes),
-        keep: entry.keep.unwrap_or(base.keep),
-        bucket: entry.bucket.clone().unwrap_or(base.bucket),
-        region: entry.region.clone().unwrap_or(base.region),
-        access_key,
-        role,
-        virtual_hosted: entry.virtual_hosted.unwrap_or(base.virtual_hosted),
+    if entry.has("access_key") || entry.has("role") {
+        base.access_key.clear();
+        base.role.clear();
     }
+    let mut settings = entry.merged_with(&base);
+    if settings.recipients.is_empty() {
+        settings.recipients = base.recipients;
+    }
+    settings
 }
 
-fn backups_entry(backups: BackupSettings) -> BackupsEntry {
-    BackupsEntry {
-        recipients: backups.recipients,
-        every_minutes: non_default(backups.every_minutes),
-        keep: non_default(backups.keep),
-        bucket: non_default(backups.bucket),
-        region: non_default(backups.region),
-        access_key: non_default(backups.access_key),
-        role: non_default(backups.role),
-        virtual_hosted: non_default(backups.virtual_hosted),
-        ..BackupsEntry::default()
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_foreign_export_keeps_only_the_backup_settings_that_still_apply() {
+        let parse = |keys: &str| toml::from_str::<Resource<BackupSettings>>(keys).expect("valid");
+        let stored = parse("recipients = ['r']\nkeep = 3\nbucket = 'a'\naccess_key = 'k'").message;
+        for (keys, expected) in [
+            (
+                "recipients = []",
+                "keep = 3\nbucket = 'a'\naccess_key = 'k'",
+            ),
+            ("keep = 0", "bucket = 'a'\naccess_key = 'k'"),
+            (
+                "role = 'instance'",
+                "keep = 3\nbucket = 'a'\nrole = 'instance'",
+            ),
+            ("bucket = 'b'", "keep = 3\nbucket = 'b'"),
+        ] {
+            let mut entry = parse(keys);
+            assert_eq!(backup_settings(&entry, &stored), entry.message, "{keys}");
+            entry.keeps_omitted = true;
+            let expected = parse(&format!("recipients = ['r']\n{expected}")).message;
+            assert_eq!(backup_settings(&entry, &stored), expected, "{keys}");
+        }
     }
 }

@@ -3,20 +3,26 @@
 //!
 //! A *source* is an LDAP server or an HR file from which users are synced.
 
+use std::time::Duration;
+
 use quorid_api::{
     Client,
     proto::{SetSourceRequest, Source, SourceSettings},
 };
 
-use super::{Request, Step, operation::compare};
+use super::{
+    Request, Step,
+    operation::{compare, new_secret, reveal},
+};
 use crate::{
     Change, Error, Files, Result,
     document::{
         difference::{Action, Difference},
         file::{Document, Whole},
+        resource::Resource,
     },
-    model::entry::Entry,
-    sources::{spec as source_spec, spec::SourceSpec},
+    model::entry::{Entry, non_default},
+    sources::spec,
 };
 
 /// The differences between the sources of a file and the stored ones.
@@ -41,7 +47,7 @@ impl Sources {
         }
         let stored = client.sources().await?;
         for entry in &document.source {
-            let step = step(entry, source_spec::find(&stored, &entry.value.name), files);
+            let step = step(entry, find(&stored, &entry.value.name), files);
             let step = step.map_err(|error| error.context(&entry.place))?;
             sources.steps.extend(step);
         }
@@ -87,31 +93,28 @@ impl Sources {
 
     /// Adds the stored sources to a document, without their passwords.
     pub(in crate::document) async fn export(document: &mut Document, client: &Client) -> Result {
-        let specs = configured(client.sources().await?).map(SourceSpec::from);
-        document.source = specs.map(Entry::from).collect();
+        let entries = configured(client.sources().await?).map(to_entry);
+        document.source = entries.map(Entry::from).collect();
         Ok(())
     }
 }
 
 /// The step that creates or changes a source. `None` if the `stored` one matches the entry.
 fn step(
-    entry: &Entry<SourceSpec>,
+    entry: &Entry<Resource<Source>>,
     stored: Option<&Source>,
     files: &dyn Files,
 ) -> Result<Option<Step>> {
-    let spec = &entry.value;
-    let request = spec.file_request(stored, files)?;
+    let request = request(&entry.value, stored, files)?;
     let before = stored.and_then(|source| source.settings.clone());
-    let old = SourceSpec::from(before.unwrap_or_default());
-    let new = SourceSpec::from(request.settings.clone().unwrap_or_default());
+    let old = to_entry(before.unwrap_or_default());
+    let new = to_entry(request.settings.clone().unwrap_or_default());
     let mut changes = compare(&old, &new);
     // Certificates are too long to show.
     if let Some(change) = changes.iter_mut().find(|change| change.name == "ca") {
         *change = Change::without_values("ca");
     }
-    if spec.has_new_secret(stored) {
-        changes.push(Change::without_values("secret"));
-    }
+    changes.extend(changed_secret(&entry.value, stored));
     let difference = Difference::new("source", &new.name, stored.is_none(), changes);
     Ok(difference.map(|difference| Step {
         difference,
@@ -121,8 +124,163 @@ fn step(
     }))
 }
 
+/// Builds the request that stores an entry. The server is asked to test the source only if the LDAP
+/// settings or the password change, so that it can be paused while its replicas are down.
+fn request(
+    entry: &Resource<Source>,
+    stored: Option<&Source>,
+    files: &dyn Files,
+) -> Result<SetSourceRequest> {
+    let stored_settings = stored.and_then(|source| source.settings.as_ref());
+    let base = match stored_settings {
+        Some(settings) if entry.keeps_omitted => settings.clone(),
+        Some(_) | None => SourceSettings::default(),
+    };
+    let base_urls = base.ldap.clone().unwrap_or_default().urls;
+    let source = entry.merged_with(&to_entry(base).message);
+    let mut settings = source.settings.unwrap_or_default();
+    settings.name =
+        quorid_directory::SourceSettings::check_name(&entry.name).map_err(Error::invalid)?;
+    if let Some(every) = source.every {
+        let every = Duration::try_from(every).unwrap_or_default();
+        settings.every_minutes = spec::interval_minutes(every)?;
+    }
+    let mut ldap = settings.ldap.unwrap_or_default();
+    if ldap.urls.is_empty() {
+        ldap.urls = base_urls;
+    }
+    if let Some(path) = &entry.ca_file {
+        if entry.has("ca") {
+            return Err(Error::invalid("specify either ca or ca_file"));
+        }
+        let name = files.describe("the CA file", path);
+        let text = files.read(path);
+        ldap.ca = text.map_err(|why| Error::input(format!("cannot read {name}: {why}")))?;
+        spec::check_ca(&ldap.ca, &name)?;
+    }
+    settings.ldap = spec::ldap_or_file(ldap, entry.secret.is_some())?;
+    let is_same_ldap = stored_settings.is_some_and(|stored| stored.ldap == settings.ldap);
+    Ok(SetSourceRequest {
+        settings: Some(settings),
+        bind_password: reveal(entry.secret.as_ref()),
+        skip_test: is_same_ldap && changed_secret(entry, stored).is_none(),
+        ..SetSourceRequest::default()
+    })
+}
+
+fn changed_secret(entry: &Resource<Source>, stored: Option<&Source>) -> Option<Change> {
+    let fingerprint = stored.map_or("", |source| &source.bind_password_fingerprint);
+    new_secret(entry.secret.as_ref(), fingerprint)
+}
+
+fn to_entry(settings: SourceSettings) -> Resource<Source> {
+    let every = non_default(settings.every_minutes).map(|minutes| prost_types::Duration {
+        seconds: i64::from(minutes) * 60,
+        nanos: 0,
+    });
+    Resource {
+        name: settings.name.clone(),
+        ..Resource::new(Source {
+            settings: Some(settings),
+            every,
+            ..Source::default()
+        })
+    }
+}
+
+/// Finds a source by its name, in any case.
+fn find<'a>(sources: &'a [Source], name: &str) -> Option<&'a Source> {
+    sources.iter().find(|source| {
+        let settings = source.settings.as_ref();
+        settings.is_some_and(|settings| settings.name.eq_ignore_ascii_case(name))
+    })
+}
+
 /// Leaves out file sources with default settings, which every `quorid import --sync` creates.
 fn configured(sources: Vec<Source>) -> impl Iterator<Item = SourceSettings> {
     let all = sources.into_iter().filter_map(|source| source.settings);
     all.filter(|settings| settings.ldap.is_some() || settings.every_minutes > 0 || settings.paused)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_api::Password;
+    use quorid_service::secret_fingerprint;
+
+    use super::*;
+    use crate::files::NoFiles;
+
+    fn parse(keys: &str) -> Resource<Source> {
+        toml::from_str(&format!("name = 'corp'\n{keys}")).expect("an entry")
+    }
+
+    fn stored() -> Source {
+        let entry = parse("urls = ['ldaps://a.example']\nbind_dn = 'cn=a'\nevery = '2h'");
+        Source {
+            settings: request(&entry, None, &NoFiles).expect("valid").settings,
+            bind_password_fingerprint: secret_fingerprint(b"old"),
+            ..Source::default()
+        }
+    }
+
+    #[test]
+    fn omitted_settings_are_reset_unless_the_entry_keeps_them() {
+        for (keeps_omitted, every_minutes, bind_dn) in [(true, 120, "cn=a"), (false, 0, "")] {
+            let entry = Resource {
+                keeps_omitted,
+                ..parse("urls = ['ldaps://b.example']")
+            };
+            let request = request(&entry, Some(&stored()), &NoFiles).expect("valid");
+            let settings = request.settings.expect("settings");
+            assert_eq!(settings.every_minutes, every_minutes);
+            assert_eq!(settings.ldap.expect("LDAP").bind_dn, bind_dn);
+        }
+    }
+
+    #[test]
+    fn only_new_ldap_settings_or_a_new_password_are_tested() {
+        for (keys, secret, is_tested) in [
+            ("paused = true", None, false),
+            ("every = '1d'", Some("old"), false),
+            ("", Some("new"), true),
+            ("base = 'dc=example'", None, true),
+        ] {
+            let entry = Resource {
+                secret: secret.map(Password::from),
+                keeps_omitted: true,
+                ..parse(keys)
+            };
+            let request = request(&entry, Some(&stored()), &NoFiles).expect("valid");
+            assert_eq!(request.skip_test, !is_tested, "{keys}");
+        }
+    }
+
+    #[test]
+    fn the_order_of_urls_and_the_whitespace_of_a_ca_are_significant() {
+        let old = parse("urls = ['ldaps://a.example', 'ldaps://b.example']\nca = 'x'");
+        let stored = Source {
+            settings: request(&old, None, &NoFiles).expect("valid").settings,
+            ..Source::default()
+        };
+        let new = parse("urls = ['ldaps://b.example', 'ldaps://a.example']\nca = 'x '");
+        let step = step(&new.into(), Some(&stored), &NoFiles).expect("valid");
+        let changes = step.expect("a step").difference.changes;
+        assert_eq!(changes, ["ca", "urls"].map(Change::without_values));
+    }
+
+    #[test]
+    fn invalid_entries_are_rejected() {
+        for (keys, part) in [
+            ("every = '90s'", "whole minutes"),
+            ("every = '0m'", "whole minutes"),
+            ("every = '2y'", "up to a year"),
+            ("base = 'dc=example'", "cannot have LDAP settings"),
+            ("ca = 'x'\nca_file = 'ca.pem'", "either ca or ca_file"),
+            ("ca_file = 'ca.pem'", "cannot read the CA file"),
+        ] {
+            let error = request(&parse(keys), None, &NoFiles).map(drop);
+            let message = error.expect_err(keys).message;
+            assert!(message.contains(part), "{keys}: {message}");
+        }
+    }
 }
