@@ -38,7 +38,8 @@ pub(crate) struct ConnectionOptions {
     #[arg(long)]
     pub(crate) any_server: bool,
     /// The cluster's CA certificate (PEM); optional with a login or QUORID_TOKEN [env: QUORID_CA]
-    #[arg(long, value_name = "FILE")]
+    // A derived flag has the name of its field as its ID, and a source has the field `ca`.
+    #[arg(id = "cluster_ca", long = "ca", value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
     /// Admin certificate to authenticate with (PEM) [env: QUORID_CERT]
     #[arg(long, value_name = "FILE")]
