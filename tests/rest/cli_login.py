@@ -115,6 +115,8 @@ def check_admin(site: Site, laptop: Laptop, browser: Browser) -> None:
 def check_device(site: Site, laptop: Laptop, browser: Browser) -> None:
     login, code = laptop.begin_login(browser="false")
     page = browser.open(f"{site.cluster.issuer}/device?user_code={code}")
+    expect("a link cannot fill in the code", (page.has_form("answer"), code in page.text), (False, False))
+    page = browser.submit(user_code=code)
     expect("the device page says what it grants", WARNING in page.text, True)
     browser.submit(answer="allow")
     expect("without a browser, the device flow logs in", (exit_code(login), whoami(laptop)), (0, ("cleo", "login")))

@@ -2,7 +2,7 @@
 //! the user.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, OauthAppGrant, ZONE, client::Flow};
+use quorid_directory::{LoginRequirement, OauthAppGrant, ZONE, cli_client, client::Flow};
 use quorid_languages::Language;
 use quorid_oidc::{
     DeviceAuthorizationRequest, DeviceLoginUserCode, OauthScope, OauthScopeSet,
@@ -54,13 +54,14 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         return Ok(BrowserReply::To(login::path_for_device(&page_url, false)));
     };
     let language = visitor.language(request);
+    let entry_page = |code: &str| code_entry_page(language, &visitor.csrf_token, code);
     if entered_code.is_empty() {
-        return Ok(BrowserReply::Page(code_entry_page(language, "")));
+        return Ok(BrowserReply::Page(entry_page("")));
     }
     let Ok(code) = DeviceLoginUserCode::parse(&entered_code) else {
         let text = language.text("device-malformed-code");
         return Ok(BrowserReply::Page(
-            code_entry_page(language, &entered_code).invalid_input(text),
+            entry_page(&entered_code).invalid_input(text),
         ));
     };
     let service = request.service();
@@ -74,7 +75,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     else {
         let text = language.text("device-unknown-code");
         return Ok(BrowserReply::Page(
-            code_entry_page(language, &entered_code).error(StatusCode::NOT_FOUND, text),
+            entry_page(&entered_code).error(StatusCode::NOT_FOUND, text),
         ));
     };
     let api = match service.sso().admit(
@@ -106,13 +107,16 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         }
         None => {}
     }
+    let is_submitted = request.is_post && login::passes_csrf_check(request, &visitor.csrf_token);
+    // Anybody can begin a login of the command line, and send an admin a link with its code. So the
+    // user must type that code (RFC 8628, section 5.4).
+    if device.app.id == cli_client::ID && !is_submitted {
+        return Ok(BrowserReply::Page(entry_page("")));
+    }
     let values = [("app", device.app.registration.name.as_str())];
     // Record the user's decision if this request is the submitted form. Otherwise ask for it.
     let answer = request.parameter("answer");
-    if request.is_post
-        && !answer.is_empty()
-        && login::passes_csrf_check(request, &visitor.csrf_token)
-    {
+    if is_submitted && !answer.is_empty() {
         let allow = answer == "allow";
         service
             .sso()
@@ -171,12 +175,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     Ok(BrowserReply::Page(page))
 }
 
-fn code_entry_page(language: Language, entered_code: &str) -> Page {
-    let form = PageForm::new(Url::Device, language.text("login-continue")).field(
+fn code_entry_page(language: Language, csrf_token: &str, entered_code: &str) -> Page {
+    let mut form = PageForm::new(Url::Device, language.text("login-continue")).field(
         HtmlFormField::new("user_code", language.text("login-code"), entered_code)
             .required()
             .with_autocomplete("off"),
     );
+    form.hidden.push(("seal", csrf_token.to_owned()));
     let lead = language.text("device-lead");
     Page::translated(language, "device-title").section(PageSection::default().lead(lead).form(form))
 }
