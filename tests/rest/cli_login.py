@@ -108,6 +108,12 @@ def check_admin(site: Site, laptop: Laptop, browser: Browser) -> None:
     result = laptop.attempt("group", "list", QUORID_SERVERS=server, QUORID_TOKEN=foreign)
     expect("it does not take another app's token", result.returncode, DENIED)
 
+    config = laptop.login_file.with_name("client.toml")
+    config.write_text('servers = ["127.0.0.1:1"]\nca = "other.crt"\n')
+    result = laptop.attempt("group", "list")
+    expect("overriding the file prints a note", (result.returncode, "Using the login" in result.stderr), (0, True))
+    config.unlink()
+
     laptop.run("logout")
     expect("`logout` revokes and deletes the login", (status(site, token), laptop.login_file.exists()), (401, False))
 

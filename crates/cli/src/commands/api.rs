@@ -57,6 +57,7 @@ pub(crate) async fn run(args: ApiArgs, context: &Context) -> CommandResult {
         headers.insert(header::AUTHORIZATION, credentials.to_header());
     }
 
+    let tls = context.url_tls()?;
     let mut urls = context.urls().into_iter().peekable();
     while let Some(url) = urls.next() {
         let mut request = Request::builder()
@@ -65,7 +66,7 @@ pub(crate) async fn run(args: ApiArgs, context: &Context) -> CommandResult {
         for (name, value) in &headers {
             request = request.header(name, value);
         }
-        return match https::send(&context.tls, context.deadline(), request, body.clone()).await {
+        return match https::send(&tls, context.deadline(), request, body.clone()).await {
             Ok((status, body)) if status.is_success() => print(&body, context),
             Ok((status, body)) => Err(CommandFailure::from_response(status, &body)),
             // Only a request that was not sent goes to the next server.

@@ -4,7 +4,7 @@ mod browser;
 mod oauth;
 
 use std::{
-    env, fs,
+    fs,
     path::{self, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -67,16 +67,18 @@ pub(crate) struct LoginArgs {
 pub(crate) fn login(outer: ConnectionOptions, command: ClientArgs<LoginArgs>) -> ExitCode {
     let args = command.args;
     let options = command.options.over(outer);
-    // The configuration file may describe another cluster, so its servers and its CA are not used.
+    // The configuration file may describe another cluster, so its servers are not used.
     let has_servers = !options.servers.is_empty();
-    let ca_variable = env::var_os("QUORID_CA").filter(|path| !path.is_empty());
-    let ca = options.ca.clone().or(ca_variable.map(PathBuf::from));
     with_settings(options, async move |settings| {
         let path = login_path(settings)?;
         let out = CliOutputWriter {
             format: settings.format,
         };
-        let ca = ca.map(path::absolute).transpose();
+        let ca = settings
+            .explicit_ca
+            .as_ref()
+            .map(path::absolute)
+            .transpose();
         let ca = ca.or_cannot_read("the CA certificate")?;
         let issuer = Issuer::new(args.url.clone(), ca.as_deref(), settings)?;
         let token = get_token(&args, &issuer, out).await?;

@@ -37,7 +37,7 @@ pub(crate) struct Context {
     pub(crate) out: CliOutputWriter,
     /// File with the certificates of the cluster's CAs. Empty if none is configured.
     pub(crate) ca: PathBuf,
-    pub(crate) tls: ClientTls,
+    tls: ClientTls,
     /// The stored login, if the client uses it.
     pub(crate) login: Option<Login>,
     config: ClientConfig,
@@ -89,7 +89,16 @@ impl Context {
             Some(path) if settings.prefers_login => Login::load(&path)?,
             Some(_) | None => None,
         };
-        Self::with_login(settings, login)
+        let context = Self::with_login(settings, login)?;
+        if let Some(login) = &context.login
+            && !settings.servers.is_empty()
+        {
+            context.out.note(&format!(
+                "Using the login at {}, not the servers in the configuration file.",
+                login.url
+            ));
+        }
+        Ok(context)
     }
 
     /// Like [`open`](Self::open). A `login` replaces the servers and credentials of `settings`.
@@ -111,7 +120,7 @@ impl Context {
             });
         }
         let tls = match &login {
-            Some(login) => tls::system(login.ca.as_deref())?,
+            Some(login) => login.grpc_tls()?,
             None => load_tls(settings)?,
         };
         let ca = settings.ca.clone().unwrap_or_default();
@@ -163,6 +172,14 @@ impl Context {
         }
         let servers = self.config.servers.iter();
         servers.map(|server| format!("https://{server}")).collect()
+    }
+
+    /// Returns the TLS configuration for [`urls`](Self::urls).
+    pub(crate) fn url_tls(&self) -> CommandResult<ClientTls> {
+        match &self.login {
+            Some(login) => Ok(tls::system(login.ca.as_deref())?),
+            None => Ok(self.tls.clone()),
+        }
     }
 
     /// Replaces the hints of a failure that suggests that a login's public URL has no gRPC.

@@ -6,12 +6,13 @@
 use std::{
     fs,
     io::{self, Write as _},
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::{SystemTime, UNIX_EPOCH},
 };
 
 use data_encoding::BASE64URL_NOPAD;
-use quorid_api::{Password, Reason};
+use quorid_api::{ClientTls, ClientTlsFiles, Password, Reason, TlsError, tls};
 use quorid_oidc::OidcIssuerUrl;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -34,7 +35,7 @@ pub(crate) struct Login {
     pub(crate) expires_at_s: u64,
     /// The M2M app of a workload's login. `None` for a user's login.
     pub(crate) app: Option<String>,
-    /// File with CAs that are trusted in addition to those of the system.
+    /// File with CAs. At `url`, those of the system are trusted too.
     pub(crate) ca: Option<PathBuf>,
     /// Addresses for gRPC. If there are none, the public URL is used.
     pub(crate) servers: Vec<String>,
@@ -44,17 +45,23 @@ pub(crate) struct Login {
 impl Login {
     /// Returns the file of the login. Each configuration file has its own.
     pub(crate) fn path(settings: &ClientSettings) -> Option<PathBuf> {
-        let config = settings.config.as_ref()?;
-        Some(config.with_extension("login"))
+        settings.config.as_deref().map(Self::path_for)
     }
 
-    /// Reads the stored login, which may have expired.
+    pub(crate) fn path_for(config: &Path) -> PathBuf {
+        config.with_extension("login")
+    }
+
+    /// Reads this user's stored login, which may have expired.
     pub(crate) fn load(path: &Path) -> CommandResult<Option<Self>> {
+        // In a shared directory, another user's file could direct commands to that user's server.
+        let own_uid = rustix::process::geteuid().as_raw();
+        if fs::symlink_metadata(path).is_ok_and(|file| file.uid() != own_uid) {
+            return Ok(None);
+        }
         let name = format!("the login in `{}`", path.display());
         let text = match read_file(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            // It is the login of another user of a shared configuration file.
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return Ok(None),
             text => text.or_cannot_read(&name)?,
         };
         // The parser's error is omitted, because it could quote the token.
@@ -84,6 +91,18 @@ impl Login {
         OidcIssuerUrl::parse(&self.url).or_failure(CommandFailure::input, "the stored login")
     }
 
+    /// Returns the TLS configuration for gRPC. A public CA must not vouch for a client port.
+    pub(crate) fn grpc_tls(&self) -> Result<ClientTls, TlsError> {
+        match &self.ca {
+            Some(ca) if !self.servers.is_empty() => tls::load(&ClientTlsFiles {
+                ca: ca.clone(),
+                cert: None,
+                key: None,
+            }),
+            Some(_) | None => tls::system(self.ca.as_deref()),
+        }
+    }
+
     pub(crate) fn has_expired(&self) -> bool {
         self.expires_at_s <= now_s()
     }
@@ -101,8 +120,9 @@ impl Login {
         }
         let mut settings = ClientSettings {
             servers: self.servers.clone(),
-            any_server: self.any_server,
-            ca: self.ca.clone().or_else(|| settings.ca.clone()),
+            // Only the cluster's CA verifies the addresses of the other servers.
+            any_server: self.any_server || self.ca.is_none(),
+            ca: settings.explicit_ca.clone().or_else(|| self.ca.clone()),
             cert: None,
             key: None,
             user: None,

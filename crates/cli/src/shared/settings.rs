@@ -29,6 +29,9 @@ pub(crate) struct ClientSettings {
     pub(crate) servers: Vec<String>,
     pub(crate) any_server: bool,
     pub(crate) ca: Option<PathBuf>,
+    /// The CA from an option or a variable. A login uses no other, because the configuration file
+    /// may describe another cluster.
+    pub(crate) explicit_ca: Option<PathBuf>,
     pub(crate) cert: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
     pub(crate) user: Option<String>,
@@ -156,6 +159,7 @@ impl ClientSettings {
             servers: servers(options.servers, file.servers, env)?,
             any_server: options.any_server
                 || (env.boolean("QUORID_ANY_SERVER")?.or(file.any_server)).unwrap_or_default(),
+            explicit_ca: options.ca.clone().or(env.path("QUORID_CA")),
             ca: options.ca.or(find_path("QUORID_CA", file.ca)),
             cert: options.cert.or(find_path("QUORID_CERT", file.cert)),
             key: options.key.or(find_path("QUORID_KEY", file.key)),

@@ -1,13 +1,14 @@
 //! An admin's credentials on this host: certificates, and `client.toml`, which points to them.
 
-use std::{env, path::PathBuf};
+use std::{env, fs, io, path::PathBuf};
 
 use clap::Args;
 use quorid_api::{Client, ClientConfig, ClientTlsFiles, tls};
 use quorid_net::certs::{CertPaths, write_file};
 
 use crate::shared::{
-    errors::{CommandFailure, CommandResult},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    login::Login,
     settings,
 };
 
@@ -83,6 +84,33 @@ impl AdminCredentialsFolder {
             servers.join(", ")
         );
         let path = self.dir.join("client.toml");
-        Ok(write_file(&path, &text, 0o600, self.replaces)?)
+        write_file(&path, &text, 0o600, self.replaces)?;
+        // A stored login would override the new file, and send commands to another cluster.
+        let login = Login::path_for(&path);
+        match fs::remove_file(&login) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result.or_failure(
+                CommandFailure::io,
+                format!("cannot delete {}", login.display()),
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_configuration_deletes_the_login_that_would_override_it() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let login = dir.path().join("client.login");
+        fs::write(&login, "{}").expect("a file");
+        let folder = AdminCredentialsFolder {
+            dir: dir.path().to_owned(),
+            replaces: false,
+        };
+        assert!(folder.write_config("ana", &["new:7400".to_owned()]).is_ok());
+        assert!(!login.exists());
     }
 }
