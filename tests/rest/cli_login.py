@@ -63,6 +63,11 @@ def check_user_without_role(site: Site, laptop: Laptop, browser: Browser) -> Non
     expect("only its owner can read the login", laptop.login_file.stat().st_mode & 0o777, 0o600)
     expect("`whoami` names the user", whoami(laptop), ("cleo", "login"))
     expect("a user without a role cannot write", laptop.attempt("group", "create", "mine").returncode, DENIED)
+    server = urlsplit(site.cluster.issuer).netloc
+    token = site.cluster.run("token", "create", "cleo").strip()
+    tokens = (token, "wrong")
+    codes = [laptop.attempt("whoami", QUORID_SERVERS=server, QUORID_TOKEN=value).returncode for value in tokens]
+    expect("`whoami` needs a valid API token, but no role", codes, [0, DENIED])
 
     page = browser.open(url.replace("http%3A%2F%2F127.0.0.1", "http%3A%2F%2Fapp.example.org"))
     expect("the client has no redirect URI on another host", (page.status, page.has_form("answer")), (400, False))
