@@ -122,16 +122,8 @@ fn parse_path(text: &str) -> Result<PathAndQuery, &'static str> {
 }
 
 fn parse_method(text: &str) -> Result<Method, &'static str> {
-    [
-        Method::GET,
-        Method::POST,
-        Method::PUT,
-        Method::PATCH,
-        Method::DELETE,
-    ]
-    .into_iter()
-    .find(|method| method.as_str().eq_ignore_ascii_case(text))
-    .ok_or("use GET, POST, PUT, PATCH or DELETE")
+    let method = text.to_ascii_uppercase().parse();
+    method.map_err(|_| "use GET, POST, PUT, PATCH or DELETE")
 }
 
 fn parse_header(text: &str) -> Result<(HeaderName, HeaderValue), &'static str> {
