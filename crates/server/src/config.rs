@@ -246,10 +246,13 @@ impl ValidatedServerConfig {
                 .parse::<SocketAddr>()
                 .is_ok_and(|address| address.ip().is_loopback())
         };
+        let mut ldap_listen = settings.ldap.listen.iter().flatten();
         let is_isolated = initial_servers.len() == 1
             && is_loopback(&client_listen)
             && is_loopback(&peer_listen)
-            && settings.http_listen.is_none();
+            && ldap_listen.all(|listen| is_loopback(listen))
+            && settings.http_listen.is_none()
+            && settings.proxy_protocol_from.is_none();
         // The URL and the audit log come from the table `fallback` unless they are configured.
         let url = match settings
             .url

@@ -370,7 +370,11 @@ fn only_a_single_server_on_loopback_can_have_a_plain_http_url() {
     );
     let second = "--initial-servers=n2=127.0.0.1:7403,127.0.0.1:7402";
     let proxy_port = "--http-listen=127.0.0.1:7480";
-    let table: [&[&str]; 6] = [
+    let balancer = "--proxy-protocol-from=127.0.0.1/32";
+    let ldap = "--ldap-listen=0.0.0.0:7636";
+    let table: [&[&str]; 8] = [
+        &[alone, client, peer, url, balancer],
+        &[alone, client, peer, url, ldap],
         &[alone, client, url],
         &[alone, peer, url],
         &[alone, second, client, peer, url],
