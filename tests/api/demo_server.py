@@ -68,6 +68,8 @@ def test(cluster: Cluster, parent: Path) -> None:
         try:
             started = json.loads(server.stdout.readline())
             expect("the data is in a temporary directory", Path(started["directory"]).parent, folder / "tmp")
+            copies = [*Path(started["directory"]).glob("secret-*"), Path(started["directory"], "seed")]
+            expect("only the owner reads the secrets", [copy.stat().st_mode & 0o777 for copy in copies], [0o600] * 3)
             check_guards(started["issuer"])
         finally:
             server.terminate()

@@ -6,6 +6,8 @@
 use std::{
     error::Error,
     fs,
+    io::{self, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
     path::{self, Path, PathBuf},
 };
 
@@ -83,7 +85,7 @@ impl Seed {
         if input.is_empty() {
             return Ok(());
         }
-        fs::write(&self.input, input).or_fail("cannot copy the seed file")?;
+        write_private(&self.input, input).or_fail("cannot copy the seed file")?;
         let output = self.cli.run_on(arguments, &self.input).await?;
         if output.exit == Some(0) {
             return Ok(());
@@ -113,11 +115,18 @@ fn move_secrets(text: &str, directory: &Path) -> SplitResult<String> {
             .as_str()
             .ok_or("the `secret` of an app must be a string")?;
         let file = directory.join(format!("secret-{}", key.span().start));
-        fs::write(&file, secret)?;
+        write_private(&file, secret)?;
         let entry = format!("secret_file = {}", toml::Value::try_from(&file)?);
         result.replace_range(key.span().start..value.span().end, &entry);
     }
     Ok(result)
+}
+
+/// Writes a file that only its owner can read. Other users can enter the cluster's directory.
+fn write_private(path: &Path, text: &str) -> io::Result<()> {
+    let mut options = fs::OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    options.open(path)?.write_all(text.as_bytes())
 }
 
 /// Converts the users to JSON Lines, each on the line of its `[[user]]`.
