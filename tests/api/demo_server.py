@@ -83,6 +83,9 @@ def check_guards(issuer: str) -> None:
         found = requests.get(f"{issuer}/readyz", headers={"Host": host}, timeout=TIMEOUT_S).status_code
         expect(f"the status for the host {host}", found, status)
 
+    scim = f"{issuer}/scim/v2/ServiceProviderConfig"
+    expect("SCIM locations are plain HTTP", requests.get(scim, timeout=TIMEOUT_S).json()["meta"]["location"], scim)
+
     query = {"client_id": "portal", "redirect_uri": "http://localhost:5000/callback", "response_type": "code"}
     query["scope"] = "openid"
     for origin, is_accepted in ((issuer, True), (f"{issuer}0", False), ("http://other.example", False)):

@@ -31,14 +31,15 @@ impl Frontend {
             Some(_) | None => &*self.console_address,
         };
         let address = format!("{address}/").replacen(":443/", "/", 1);
-        // Only a test server has a plain HTTP URL.
-        let url = self.shared.url.as_deref().unwrap_or_default();
-        let scheme = if url.starts_with("http:") {
-            "http"
-        } else {
-            "https"
-        };
+        let scheme = self.test_server_url().map_or("https", |_| "http");
         format!("{scheme}://{address}console/{path}")
+    }
+
+    /// The plain HTTP URL of a test server; `None` for any other server.
+    #[must_use]
+    pub fn test_server_url(&self) -> Option<&str> {
+        let url = self.shared.url.as_deref();
+        url.filter(|url| url.starts_with("http:"))
     }
 
     /// URL of the page that sets a new password, for a link in an email. Unless `console_address`

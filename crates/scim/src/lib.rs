@@ -247,7 +247,7 @@ async fn dispatch(
 ) -> Result<Response, ScimError> {
     let segments: Vec<_> = segments.iter().map(String::as_str).collect();
     let (parts, body) = request.into_parts();
-    let base = base_url(&parts);
+    let base = base_url(frontend, &parts);
     let parameters = ScimSearchParameters::from_query(parts.uri.query().unwrap_or_default());
     // The router removes the body from the response to HEAD.
     let method = match parts.method {
@@ -318,7 +318,10 @@ async fn dispatch(
 
 /// URL of the SCIM service as the client reaches it. Only its path if the request names no usable
 /// host.
-fn base_url(parts: &Parts) -> String {
+fn base_url(frontend: &Frontend, parts: &Parts) -> String {
+    if let Some(url) = frontend.test_server_url() {
+        return format!("{url}{PATH}");
+    }
     let host = parts.headers.get(header::HOST);
     let host = host.and_then(|host| host.to_str().ok());
     let host = host.or(parts.uri.authority().map(|authority| authority.as_str()));
