@@ -345,7 +345,7 @@ impl Sso<'_> {
         if stored.is_none() || change.renews_keys {
             site.backup_due = Some(next_revision);
         }
-        let old = stored.and_then(|stored| OidcIssuerUrl::parse(&stored.issuer).ok());
+        let old = stored.and_then(|stored| OidcIssuerUrl::parse_stored(&stored.issuer).ok());
         if let Some((old, new)) = old.zip(change.issuer.as_ref())
             && old.host() != new.host()
         {
