@@ -88,7 +88,7 @@ impl Call<'_> {
             .await?;
         // A retry gets its first result, although the memberships may have changed since.
         if let Some(groups) = &patch.groups
-            && !self.service.is_key_used(self.caller, request).await?
+            && !self.service.has_outcome(self.caller, request).await?
         {
             let id = ObjectSelector::from_id(kind, before.object.id);
             let with_groups = true;

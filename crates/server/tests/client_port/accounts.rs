@@ -7,15 +7,19 @@ use futures_util::poll;
 use http::uri::PathAndQuery;
 use quorid_api::proto::{
     Account, Attribute, CheckPasswordRequest, CreateAccountRequest, GetAccountRequest,
-    ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest, ValidateRequest,
-    accounts_client::AccountsClient, requests_client::RequestsClient,
+    ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest, UpdateUserRequest, User,
+    ValidateRequest, accounts_client::AccountsClient, directory_client::DirectoryClient,
+    groups_client::GroupsClient, requests_client::RequestsClient,
     validate_request::Request as Change, validate_response::Result as Validated,
 };
 use quorid_runtime::access::AccessMode;
 use tonic::{Code, Request, Streaming, client::Grpc, transport::Channel};
 use tonic_prost::ProstCodec;
 
-use crate::support::{TestServer, accounts, metadata, refusal, revision};
+use crate::{
+    permissions::{group, join},
+    support::{TestServer, accounts, metadata, refusal, request_id, revision},
+};
 
 fn create(username: &str) -> CreateAccountRequest {
     CreateAccountRequest {
@@ -58,6 +62,41 @@ async fn an_account_is_answered_as_it_was_created() {
     assert_eq!(checked.into_inner().id, ana.id);
     let taken = metadata(admin.create_account(create("ANA")).await);
     assert_eq!(taken["account_id"], ana.id);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_with_groups_succeeds_after_a_new_membership() {
+    let server = TestServer::start(AccessMode::Closed).await;
+    let channel = server.connect_as_admin().await;
+    let created = accounts(&channel).create_account(create("ana")).await;
+    created.expect("created");
+    let mut groups = GroupsClient::new(channel.clone());
+    let mut add_to_group = async |name: &str| {
+        let created = groups.create_group(group(name, None)).await;
+        created.expect("created");
+        let joined = groups.change_members(join(name, "ana")).await;
+        joined.expect("joined");
+    };
+    add_to_group("staff").await;
+    let mut update = UpdateUserRequest {
+        name: "accounts/login:ana".to_owned(),
+        user: Some(User {
+            full_name: "Ana Lima".to_owned(),
+            groups: vec!["staff".to_owned()],
+            ..User::default()
+        }),
+        update_mask: None,
+        request_id: request_id(),
+    };
+    let mut users = DirectoryClient::new(channel);
+    let first = users.update_user(update.clone()).await.expect("changed");
+    add_to_group("sales").await;
+
+    let retried = users.update_user(update.clone()).await.expect("a retry");
+    assert_eq!(retried.get_ref().etag, first.get_ref().etag);
+    update.request_id = request_id();
+    let rejected = users.update_user(update).await.expect_err("old groups");
+    assert_eq!(rejected.code(), Code::InvalidArgument);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -118,11 +118,21 @@ impl DirectoryService {
         caller: &Caller,
         request: Option<RequestId>,
     ) -> Result<bool, ServiceError> {
-        let Some(key) = request.filter(RequestId::is_key) else {
+        let key = request.filter(RequestId::is_key);
+        self.has_outcome(caller, key).await
+    }
+
+    /// Like [`is_key_used`](Self::is_key_used), but also for a request id that is a UUID.
+    pub async fn has_outcome(
+        &self,
+        caller: &Caller,
+        request: Option<RequestId>,
+    ) -> Result<bool, ServiceError> {
+        let Some(request) = request else {
             return Ok(false);
         };
         self.read_barrier(caller).await?;
-        Ok(self.stored_outcome(caller, key).await?.is_some())
+        Ok(self.stored_outcome(caller, request).await?.is_some())
     }
 
     /// The stored outcome of a request of this client, in this server's state.
