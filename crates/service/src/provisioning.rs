@@ -30,7 +30,7 @@ pub use self::{
     status::{FailedItem, State, Status},
 };
 use crate::{
-    AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability,
+    AtRevision, Caller, DirectoryService, Issuer, ServiceError, SsoAvailability,
     model::objects::or_rejected,
 };
 
@@ -324,6 +324,12 @@ impl Deliveries<'_> {
             .last_change_until(revision)?
             .unwrap_or(revision.min(view.changes_floor()?)))
     }
+}
+
+/// Decrypts a target's secret or header. `None` if no secret of this cluster has encrypted it.
+fn decrypt(issuer: &Issuer, bytes: &[u8]) -> Option<Zeroizing<String>> {
+    let plain = issuer.decrypt(SECRET, bytes)?;
+    Some(Zeroizing::new(str::from_utf8(&plain).ok()?.to_owned()))
 }
 
 fn invalid<T>(why: impl Into<String>) -> Result<T, Error> {

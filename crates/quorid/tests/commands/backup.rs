@@ -158,6 +158,11 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
         ["minio", "billing", "reports"].map(|name| directory.succeed(&["app", "show", name]))
     };
     let apps = show(&directory);
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let hook = format!("http://{}/", listener.local_addr().expect("an address"));
+    let header = directory.write_file("header", "X-Key: first\n");
+    let target = ["audit", "--webhook", &hook, "--header-file", &header];
+    directory.succeed(&[&["provisioning", "create"], &target[..]].concat());
     let (file, config) = (directory.path("monday.backup"), directory.path("s1.toml"));
     directory.succeed(&["backup", &file, "--unencrypted"]);
     directory.cluster.stop(0).await.expect("stopped");
@@ -184,6 +189,10 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
     let renewed = json(&directory.succeed(&["sso", "rekey", "--yes", "--output", "json"]));
     assert_eq!(renewed["ready"], true);
     assert_eq!(show(&directory), apps);
+    // A generated secret is shown, although the webhook's header can no longer be decrypted.
+    let path = "/provisioning-targets/audit/webhook/secret";
+    let replaced = directory.succeed(&["api", "-X", "POST", path]);
+    assert!(replaced.contains("whsec_"), "{replaced}");
     let (at, form) = (
         Server(&directory.cluster, 0),
         [("grant_type", "client_credentials")],

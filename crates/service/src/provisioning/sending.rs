@@ -24,7 +24,7 @@ use quorid_storage::Fault;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
-use super::{Deliveries, SECRET};
+use super::{Deliveries, decrypt};
 use crate::{ServiceError, SsoAvailability, VisibleChange, model::objects::object_or_deleted};
 
 /// Maximum size of the changes that are read at once, in bytes as stored.
@@ -187,20 +187,16 @@ impl Deliveries<'_> {
                 "this server does not have the cluster secret, which decrypts the SCIM or webhook secret",
             ));
         };
-        let decrypt = |bytes: &[u8]| {
-            let plain = issuer.decrypt(SECRET, bytes)?;
-            Some(Zeroizing::new(str::from_utf8(&plain).ok()?.to_owned()))
-        };
         // The current secret is first, and the one that it has replaced follows.
         let expiries = [Time::NEVER, stored.secret_time.after(SECRET_OVERLAP_MS)];
         let secrets = stored.secrets.iter().zip(expiries);
         // Stop at the first that cannot be decrypted, so that the old secret never passes for the
         // current one.
-        let secrets = secrets.map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
+        let secrets = secrets.map_while(|(bytes, until)| Some((decrypt(&issuer, bytes)?, until)));
         let header = if stored.header.is_empty() {
             Some(Zeroizing::default())
         } else {
-            decrypt(&stored.header)
+            decrypt(&issuer, &stored.header)
         };
         let Some(header) = header else {
             return Ok(Err("the header cannot be decrypted; set it again"));

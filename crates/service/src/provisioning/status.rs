@@ -11,9 +11,9 @@ use quorid_directory::{
 use quorid_storage::Fault;
 use strum::IntoStaticStr;
 
-use super::{Deliveries, TargetView};
+use super::{Deliveries, TargetView, decrypt};
 use crate::{
-    AtRevision, Caller, ServiceError, hide_fingerprint,
+    AtRevision, Caller, ServiceError, SsoAvailability, hide_fingerprint,
     model::objects::{object_or_deleted, or_rejected},
     secret_fingerprint,
 };
@@ -184,12 +184,17 @@ impl Deliveries<'_> {
             if app.is_some() {
                 status.failed_items = target_view.failed_items(FAILED_MAX)?;
             }
-            if let Ok(target) = self.decrypt_target(&target_view)? {
-                if let Some((secret, _)) = target.secrets.first() {
+            // After a restore, an admin sets the secret and the header again, one at a time.
+            if let SsoAvailability::Ready(issuer) = self.service.sso().availability()? {
+                let stored = &target_view.target;
+                let secret = stored.secrets.first();
+                if let Some(secret) = secret.and_then(|bytes| decrypt(&issuer, bytes)) {
                     status.secret_fingerprint = secret_fingerprint(secret.as_bytes());
                 }
-                if !target.header.is_empty() {
-                    status.header_fingerprint = secret_fingerprint(target.header.as_bytes());
+                if status.has_header
+                    && let Some(header) = decrypt(&issuer, &stored.header)
+                {
+                    status.header_fingerprint = secret_fingerprint(header.as_bytes());
                 }
             }
             if is_read_only {
