@@ -29,7 +29,10 @@ pub(crate) mod secret_path;
 use strum::{Display, IntoStaticStr};
 
 use crate::{
-    engine::{command::ObjectSelector, destinations::is_same_origin},
+    engine::{
+        command::ObjectSelector,
+        destinations::{is_same_origin, origin},
+    },
     model::{
         Revision, Time,
         id::ObjectId,
@@ -367,13 +370,22 @@ pub struct Destination {
 }
 
 impl Destination {
-    /// Whether the app's target for this protocol has this destination.
-    fn matches(&self, app: &DirectoryObject, protocol: Protocol) -> bool {
+    /// The origins of the URLs of an app's target.
+    pub fn for_app(app: &DirectoryObject, protocol: Protocol) -> Self {
         let token_url = match protocol {
             Protocol::Scim => app.text(SCIM_TOKEN_ADDRESS),
             Protocol::Webhook => "",
         };
-        is_same_origin(&self.url, app.text(protocol.url_attribute()))
-            && is_same_origin(&self.token_url, token_url)
+        Self {
+            url: origin(app.text(protocol.url_attribute())).to_owned(),
+            token_url: origin(token_url).to_owned(),
+        }
+    }
+
+    /// Whether the app's target for this protocol has this destination.
+    fn matches(&self, app: &DirectoryObject, protocol: Protocol) -> bool {
+        let current = Self::for_app(app, protocol);
+        is_same_origin(&self.url, &current.url)
+            && is_same_origin(&self.token_url, &current.token_url)
     }
 }

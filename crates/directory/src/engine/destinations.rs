@@ -29,7 +29,8 @@ pub fn is_same_origin(one: &str, other: &str) -> bool {
     origin(one).eq_ignore_ascii_case(origin(other))
 }
 
-fn origin(url: &str) -> &str {
+/// Scheme, host and port of a URL.
+pub(crate) fn origin(url: &str) -> &str {
     let path_bytes = secret_path(url).map_or(0, str::len);
     url[..url.len() - path_bytes].trim_end_matches('/')
 }

@@ -375,6 +375,16 @@ async fn a_webhook_carries_the_header_of_a_form_or_a_file() {
         assert_eq!(header.as_ref().and_then(|value| value.to_str().ok()), sent);
     }
 
+    // A form is rejected if the webhook has moved since it was opened.
+    let form = browser.open(at, &path).await;
+    let moved = format!("webhook_address={}", url.replace("127.0.0.1", "localhost"));
+    site.succeed(&["service", "modify", "notes", "--set", &moved]);
+    let fields = [("header", "X-Key: late"), ("password", PASSWORD)];
+    let page = browser
+        .press(at, &form, "Replace the header", &fields)
+        .await;
+    assert!(page.body().contains("secret was not stored"), "{page:?}");
+
     site.write_file("header", "X-Key: third\n");
     let file =
         format!("receiver = [{{ app = 'notes', webhook = '{url}', header_file = 'header' }}]");

@@ -5,7 +5,7 @@ use quorid_admin::provisioning::describe_findings;
 use quorid_api::{AccountName, Client, Read};
 use quorid_directory::{
     EditAction, ObjectId, ObjectSelector, Revision,
-    provisioning::{Control, Protocol},
+    provisioning::{Control, Destination, Protocol, TargetId},
 };
 use quorid_service::{
     ServiceError,
@@ -104,9 +104,8 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
         .hidden("protocol", protocol)
         .field((protocol == Protocol::Scim).then(token_field))
         .field(confirmation::field(visit));
-    let page = Page::new("Replace the secret")
-        .link("Cancel", Url::Targets(app))
-        .form(form);
+    let page = Page::new("Replace the secret").link("Cancel", Url::Targets(app));
+    let page = with_destination(visit, (app, protocol), page, form).await?;
     if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
@@ -116,7 +115,13 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
         let target = (&ObjectSelector::AccountId(app), protocol);
         let deliveries = visit.service().deliveries();
         deliveries
-            .set_secret(&caller, target, &secret, None, None)
+            .set_secret(
+                &caller,
+                target,
+                &secret,
+                Some(shown_destination(visit)),
+                None,
+            )
             .await?;
         Ok(match protocol {
             Protocol::Scim => Reply::To(Url::Targets(app).done("saved")),
@@ -131,12 +136,9 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
         .field(header_field())
         .field(confirmation::field(visit));
     let page = Page::new("Replace the header")
-        .link("Cancel", Url::Targets(app))
-        .section(
-            PageSection::default()
-                .lead("Leave the field empty to remove the current header.")
-                .form(form),
-        );
+        .lead("Leave the field empty to remove the current header.")
+        .link("Cancel", Url::Targets(app));
+    let page = with_destination(visit, (app, Protocol::Webhook), page, form).await?;
     if !visit.is_form_submission() {
         return Ok(Reply::Page(page));
     }
@@ -147,11 +149,48 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
         visit
             .service()
             .deliveries()
-            .set_header(&caller, target, header, None, None)
+            .set_header(
+                &caller,
+                target,
+                header,
+                Some(shown_destination(visit)),
+                None,
+            )
             .await?;
         Ok(Reply::To(Url::Targets(app).done("saved")))
     };
     Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
+}
+
+/// Adds the form for a secret or a header to a page, with the target's current destination.
+async fn with_destination(
+    visit: &Visit,
+    (app, protocol): (ObjectId, Protocol),
+    page: Page,
+    form: PageForm,
+) -> Result<Page, ServiceError> {
+    let deliveries = visit.service().deliveries();
+    let targets = deliveries.list(&visit.caller, None).await?.value;
+    let id = TargetId { app, protocol };
+    let Some(target) = targets.iter().find(|target| target.id == id) else {
+        return Ok(page.form(form));
+    };
+    let Destination { url, token_url } = Destination::for_app(&target.account, protocol);
+    let lead = if token_url.is_empty() {
+        format!("Requests go to {url}.")
+    } else {
+        format!("Requests go to {url}, with tokens from {token_url}.")
+    };
+    let form = form.hidden("url", url).hidden("token-url", token_url);
+    Ok(page.section(PageSection::default().lead(lead).form(form)))
+}
+
+/// The destination that the admin saw on the submitted form.
+fn shown_destination(visit: &Visit) -> Destination {
+    Destination {
+        url: visit.form.get("url").to_owned(),
+        token_url: visit.form.get("token-url").to_owned(),
+    }
 }
 
 /// Tests a target, and shows what was found on its page.
