@@ -156,7 +156,7 @@ def console(site: Site) -> None:
     form = {"urls": site.source.url, "ca": site.source.ca.read_text(), "password": USER_PASSWORD, "dry-run": ""}
     for secret, says in [("wrong", "password is wrong"), (PASSWORD, "The connection works")]:
         admin.open(f"{home}/sources/corp/edit")
-        page = submit(admin, **form, secret=secret)
+        page = submit(admin, **form, bind_password=secret)
         expect(f"the connection test says {says!r}", says in page, True)
 
     site.hire("cleo")

@@ -63,7 +63,7 @@ impl Call<'_> {
 
     /// Returns the etag of the site's settings and the appearance; empty without single sign-on.
     /// Read it first, so that it is never newer than the settings.
-    pub(super) async fn site_etag(self) -> Result<String, ServiceError> {
+    pub async fn site_etag(self) -> Result<String, ServiceError> {
         let stored = self.service.sso().overview(self.caller).await?.value;
         let etag = stored.configuration.map(|stored| stored.version.etag());
         Ok(etag.unwrap_or_default())

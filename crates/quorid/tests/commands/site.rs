@@ -189,6 +189,14 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
     let page = browser
         .press(at, &form, "Test and save", &fields(PASSWORD))
         .await;
+    // This form was opened before the change, so it cannot turn email off.
+    let outdated = browser
+        .press(at, &form, "Test and save", &[("password", PASSWORD)])
+        .await;
+    assert!(
+        outdated.body().contains("somebody else has saved"),
+        "{outdated:?}"
+    );
     browser
         .press(
             at,
@@ -216,6 +224,12 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
             &[("new-key", "yes"), ("keep", "2"), ("password", PASSWORD)],
         )
         .await;
+    let fields = [("keep", "9"), ("password", PASSWORD)];
+    let outdated = browser.press(at, &form, "Test and save", &fields).await;
+    assert!(
+        outdated.body().contains("somebody else has saved"),
+        "{outdated:?}"
+    );
     let key = directory.write_file("key", between(page.body(), "data-copy=\"Key\">", "<"));
     assert!(text(&directory.json_of("backup now"), "warning").contains("one server's host"));
     let mut files: Vec<_> = fs::read_dir(directory.file("backups"))

@@ -8,20 +8,21 @@ pub(crate) mod email;
 pub(crate) mod sources;
 
 use http::StatusCode;
-use quorid_api::proto::ChangeSiteRequest;
+use quorid_api::{Reason, Request};
+use quorid_languages::Language;
 use quorid_service::{ServiceError, SsoUpdateError};
 
 use super::{authentication::confirmation, visit::Visit};
 use crate::{
     html::{
-        page::{BoundFields, HtmlFormField, Page},
+        page::{HtmlFormField, Page, PageForm},
         problem,
     },
     url::Url,
 };
 
-/// Form field of a secret, which no page shows.
-pub(super) const SECRET: &str = "secret";
+/// Hidden form field with the etag of the settings that the admin saw.
+const VERSION: &str = "version";
 
 /// Returns a page that asks to set up single sign-on first, if it is off. Secrets in these settings
 /// are encrypted with its cluster secret.
@@ -34,53 +35,41 @@ pub(super) fn without_sso(visit: &Visit, title: &str) -> Option<Page> {
     })
 }
 
-pub(super) fn secret_field(label: &str, is_stored: bool) -> HtmlFormField {
-    HtmlFormField {
-        help: is_stored.then(|| "Leave it empty to keep the stored one.".to_owned()),
-        ..HtmlFormField::password(SECRET, label, "off")
-    }
+/// Sets the help of an input for a secret, which no page shows.
+fn explain_secret(input: &mut HtmlFormField, is_stored: bool) {
+    input.help = is_stored.then(|| "Leave it empty to keep the stored one.".to_owned());
 }
 
-/// Adds the field for a number, and reads a submitted one into `value`. An empty field stands for
-/// 0. For invalid input, a message is stored in `error`.
-pub(super) fn number(
-    bound: &mut BoundFields<'_>,
-    (name, label): (&str, &str),
-    value: &mut u32,
-    error: &mut Option<String>,
-) {
-    let mut text = if *value == 0 {
-        String::new()
-    } else {
-        value.to_string()
-    };
-    bound.text(name, label, &mut text);
-    match text.parse() {
-        Ok(number) => *value = number,
-        Err(_) if text.is_empty() => *value = 0,
-        Err(_) => *error = Some(format!("`{text}` is not a whole number")),
+/// Appends the etag and the confirmation to a form. A form that is shown again keeps its etag,
+/// because it also keeps its values.
+fn finish(form: PageForm, visit: &Visit, etag: &str) -> PageForm {
+    let mut confirmation = confirmation::field(visit);
+    if let Some(field) = &mut confirmation {
+        field.legend("Confirmation");
     }
+    form.hidden(VERSION, visit.form.find(VERSION).unwrap_or(etag))
+        .field(confirmation)
 }
 
-/// Saves a settings form, which the visitor must have confirmed with their password or a recent
-/// login. If `invalid` has an error from reading the form, nothing is saved.
+/// Sends the request of a form, which the visitor must have confirmed with their password or a
+/// recent login.
 ///
 /// The inner error has the status and the text with which the form is shown again.
-pub(super) async fn save(
+async fn save(
     visit: &Visit,
-    request: &ChangeSiteRequest,
-    invalid: Option<String>,
+    request: impl Request,
 ) -> Result<Result<(), (StatusCode, String)>, ServiceError> {
-    if let Some(why) = invalid {
-        return Ok(Err((StatusCode::UNPROCESSABLE_ENTITY, unchanged(&why))));
-    }
-    let saved = async {
-        let caller = confirmation::caller(visit)?;
-        visit.call_as(&caller).store_site(request).await
+    let client = match confirmation::caller(visit) {
+        Ok(caller) => visit.client_as(caller),
+        Err(error) => return failure(error.into()).map(Err),
     };
-    match Box::pin(saved).await {
-        Ok(()) => Ok(Ok(())),
-        Err(error) => failure(error).map(Err),
+    match Box::pin(client.call(request)).await {
+        Ok(_) => Ok(Ok(())),
+        Err(quorid_api::Error::Rejected(why)) if why.reason == Reason::EtagMismatch => {
+            let text = Language::ENGLISH.text("problem-conflict");
+            Ok(Err((StatusCode::CONFLICT, text.to_owned())))
+        }
+        Err(error) => problem::plan_failure(&error.into()).map(Err),
     }
 }
 

@@ -88,7 +88,7 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
     (
         "POST",
         "new-source",
-        "name=ad{n}&urls=ldaps://localhost:1&skip-test=yes&password=secret",
+        "name=ad{n}&urls=ldaps://localhost:1&skip_test=yes&password=secret",
         "oO",
     ),
     ("GET", "sources/ad{n}", "", "oO"),

@@ -40,12 +40,21 @@ async fn an_admin_sees_changes_and_removes_a_source() {
         let form = format!("seal={seal}&{form}");
         server.post(&path, &[&cookie, OWN], &form).await
     };
+    let edit = server
+        .get_with("/console/sources/hr/edit", &[&cookie])
+        .await;
+    let version = hidden(&edit, "version");
+    let first = format!("version={version}&every=2h&password=sesame");
+    let outdated = format!("version={version}&every=3h&password=sesame");
+    let duplicate = "name=HR&urls=ldaps://localhost:1&skip_test=yes&password=sesame";
     for (path, form, expected) in [
-        ("sources/hr/edit", "every=120&password=sesame", "303"),
+        ("sources/hr/edit", first.as_str(), "303"),
+        ("sources/hr/edit", outdated.as_str(), "409"),
         ("sources/hr/edit", "every=soon&password=sesame", "422"),
-        ("sources/hr/edit", "every=5&password=wrong", "403"),
+        ("sources/hr/edit", "every=5m&password=wrong", "403"),
         ("sources/hr/remove", "", "403"),
-        ("new-source", "name=HR&password=sesame", "422"),
+        ("new-source", duplicate, "409"),
+        ("new-source", "name=ad&password=sesame", "422"),
         ("sources/hr/sync", "", "404"),
         ("sources/hr", "do=pause", "303"),
     ] {

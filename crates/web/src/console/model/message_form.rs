@@ -64,6 +64,11 @@ impl MessageForm {
         self.0.remove(self.position(key));
     }
 
+    /// Removes all inputs but one.
+    pub(crate) fn keep_only(&mut self, key: &str) {
+        self.0.retain(|input| input.field.key == key);
+    }
+
     /// Moves an input behind another one of its section.
     pub(crate) fn move_after(&mut self, key: &str, previous: &str) {
         let input = self.0.remove(self.position(key));

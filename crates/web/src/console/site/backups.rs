@@ -2,17 +2,17 @@
 //! bucket.
 
 use http::StatusCode;
-use quorid_api::proto::{BackupPlace, BackupSettings, ChangeSiteRequest};
+use quorid_api::proto::{BackupPlace, BackupStatus, ChangeSiteRequest, UpdateBackupsRequest};
 use quorid_directory::Time;
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_frontend::backups::{LACKS_SECRET, archive_problem, recoverable_time_ms};
 use quorid_service::{ServiceError, SsoUpdateError};
 
 use crate::{
-    console::{Reply, authentication::confirmation, cluster::format_size, site, visit::Visit},
+    console::{Reply, cluster::format_size, model::message_form::MessageForm, site, visit::Visit},
     html::{
         page::{
-            BoundFields, ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
             PageSection,
         },
         problem,
@@ -120,30 +120,47 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Some(page) = site::without_sso(visit, TITLE) {
         return Ok(page.into());
     }
+    let etag = visit.call().site_etag().await?;
     let stored = visit.call().site().await?.value;
     let mut backups = stored.backups.clone().unwrap_or_default();
     backups.recipients = quorid_admin::site::backups::recipients(&stored);
-    let mut generate_key = backups.recipients.is_empty();
-    let mut input_error = None;
-    let fields = fields(visit, &mut backups, &mut generate_key, &mut input_error);
+    let has_secret = !backups.access_key.is_empty();
+    let submission = visit.is_form_submission().then_some(&visit.form);
+    let generate_key = match submission {
+        Some(form) => form.find("new-key").is_some(),
+        None => backups.recipients.is_empty(),
+    };
+    let shown = UpdateBackupsRequest {
+        backups: Some(BackupStatus {
+            settings: Some(backups),
+            ..BackupStatus::default()
+        }),
+        ..UpdateBackupsRequest::default()
+    };
+    let inputs = MessageForm::new(&shown, submission);
+    let read = inputs.read::<UpdateBackupsRequest>();
+    let fields = fields(inputs, has_secret, generate_key);
     let form = PageForm::new(Url::BackupSettings, "Test and save").fields(fields);
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers, unless a server's configuration file overrides them. A backup \
             directory can be set only in that file.")
-        .form(form);
+        .form(site::finish(form, visit, &etag));
     if !visit.is_form_submission() {
         return Ok(page.into());
     }
-    let new_key_pair = generate_key.then(BackupPublicKey::generate);
-    backups
-        .recipients
-        .extend(new_key_pair.iter().map(|(public, _)| public.to_string()));
-    let request = ChangeSiteRequest {
-        backups: Some(backups),
-        bucket_secret: visit.form.get(site::SECRET).trim().to_owned(),
-        ..ChangeSiteRequest::default()
+    let (mut request, mask) = match read {
+        Ok(read) => read,
+        Err(error) => return Ok(page.plan_error(&error)?.into()),
     };
-    if let Err((status, text)) = site::save(visit, &request, input_error).await? {
+    let new_key_pair = generate_key.then(BackupPublicKey::generate);
+    if let Some((public, _)) = &new_key_pair {
+        let backups = request.backups.get_or_insert_default();
+        let settings = backups.settings.get_or_insert_default();
+        settings.recipients.push(public.to_string());
+    }
+    request.update_mask = Some(mask);
+    request.etag = visit.form.get(site::VERSION).to_owned();
+    if let Err((status, text)) = site::save(visit, request).await? {
         return Ok(page.error(status, text).into());
     }
     // A new private key is stored nowhere, so this response must show it instead of redirecting.
@@ -160,48 +177,29 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         .into())
 }
 
-/// Creates the form's fields. If the form was submitted, also reads it into `backups` and
-/// `generate_key`, and stores an input error in `input_error`.
-fn fields(
-    visit: &Visit,
-    backups: &mut BackupSettings,
-    generate_key: &mut bool,
-    input_error: &mut Option<String>,
-) -> Vec<HtmlFormField> {
-    let mut bound = BoundFields::new(visit.is_form_submission().then_some(&visit.form));
-    let has_access_key = !backups.access_key.is_empty();
-    site::number(
-        &mut bound,
-        ("every", "Minutes between backups (a day if empty)"),
-        &mut backups.every_minutes,
-        input_error,
+fn fields(mut inputs: MessageForm, has_secret: bool, generate_key: bool) -> Vec<HtmlFormField> {
+    inputs.input("recipients").help(
+        "Public age keys, one per line. Anyone with a matching private key can decrypt the \
+        backups. If empty, the key from quorid init is used.",
     );
-    site::number(
-        &mut bound,
-        ("keep", "Backups to keep (7 if empty)"),
-        &mut backups.keep,
-        input_error,
-    );
-    bound.lines("recipients", "Public keys", &mut backups.recipients)
-        .fold("Encryption")
-        .help("Public age keys, one per line. Anyone with a matching private key can decrypt the backups. If empty, \
-            the key from quorid init is used.");
-    bound.flag("new-key", "Add a new key, and show it once", generate_key);
-    bound.text("bucket", "URL", &mut backups.bucket)
-        .fold("S3 bucket")
-        .help("Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid. Leave it empty for none.");
-    bound.text("region", "Region (us-east-1 if empty)", &mut backups.region);
-    bound.flag(
-        "virtual-hosted",
-        "The URL's host name includes the bucket (detected for Amazon S3)",
-        &mut backups.virtual_hosted,
-    );
-    bound.text("key-id", "Access key", &mut backups.access_key);
-    bound.add(site::secret_field("Secret key", has_access_key));
-    bound.text("role", "IAM role", &mut backups.role)
-        .help("To use a role instead of an access key, enter instance (on EC2) or web-identity (on Kubernetes).");
-    if let Some(field) = confirmation::field(visit) {
-        bound.add(field).legend("Confirmation");
+    // The API's help for these describes partial updates, which a form does not make.
+    for key in ["access_key", "role"] {
+        inputs.input(key).help = None;
     }
-    bound.fields
+    inputs
+        .input("virtual_hosted")
+        .help("This is detected for Amazon S3.");
+    inputs.input("role").input(FormInputType::choice([
+        ("", "none: use the access key"),
+        ("instance", "instance, on EC2"),
+        ("web-identity", "web-identity, on Kubernetes"),
+    ]));
+    inputs.move_after("secret", "access_key");
+    site::explain_secret(inputs.input("secret"), has_secret);
+    let mut fields = inputs.into_fields();
+    let keys = fields.iter().position(|field| field.name == "recipients");
+    let new_key =
+        HtmlFormField::checkbox("new-key", "Add a new key, and show it once", generate_key);
+    fields.insert(keys.expect("the form has this input") + 1, new_key);
+    fields
 }

@@ -1,14 +1,19 @@
 //! Web console pages on which admins see and change the email settings, and send a test email.
 
 use http::StatusCode;
-use quorid_api::proto::{self, ChangeSiteRequest};
+use quorid_api::proto::{EmailStatus, UpdateEmailRequest};
 use quorid_directory::MAIL;
 use quorid_outbound::email::{EmailSettings, MailTlsMode};
 use quorid_service::ServiceError;
 
 use crate::{
-    console::{Reply, authentication::confirmation, model::fields, site, visit::Visit},
-    html::page::{BoundFields, FormInputType, HtmlFormField, Page, PageForm, PageSection},
+    console::{
+        Reply,
+        model::{fields, message_form::MessageForm},
+        site,
+        visit::Visit,
+    },
+    html::page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
     url::Url,
 };
 
@@ -61,16 +66,19 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Some(page) = site::without_sso(visit, TITLE) {
         return Ok(page.into());
     }
+    let etag = visit.call().site_etag().await?;
     let stored = visit.call().site().await?.value;
-    let mut email = stored.mail.unwrap_or_default();
-    let mut invalid = None;
-    let fields = form_fields(
-        visit,
-        &mut email,
-        !stored.mail_secret_fingerprint.is_empty(),
-        &mut invalid,
-    );
-    let form = PageForm::new(Url::SmtpServer, "Test and save").fields(fields);
+    let shown = UpdateEmailRequest {
+        email: Some(EmailStatus {
+            settings: stored.mail,
+            ..EmailStatus::default()
+        }),
+        ..UpdateEmailRequest::default()
+    };
+    let mut inputs = MessageForm::new(&shown, visit.is_form_submission().then_some(&visit.form));
+    adjust(&mut inputs, !stored.mail_secret_fingerprint.is_empty());
+    let read = inputs.read::<UpdateEmailRequest>();
+    let form = PageForm::new(Url::SmtpServer, "Test and save").fields(inputs.into_fields());
     let overridden = stored
         .report
         .unwrap_or_default()
@@ -83,68 +91,43 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     });
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers. They are saved only if the SMTP server accepts the login and the sender.")
-        .form(form)
+        .form(site::finish(form, visit, &etag))
         .with_warnings(overridden.as_slice());
     if !visit.is_form_submission() {
         return Ok(page.into());
     }
-    let request = ChangeSiteRequest {
-        // An empty host turns email off, and clears the other settings too.
-        mail: Some(if email.server.is_empty() {
-            proto::MailSettings::default()
-        } else {
-            email
-        }),
-        mail_secret: visit.form.get(site::SECRET).to_owned(),
-        ..ChangeSiteRequest::default()
+    let (mut request, mask) = match read {
+        Ok(read) => read,
+        Err(error) => return Ok(page.plan_error(&error)?.into()),
     };
-    Ok(match site::save(visit, &request, invalid).await? {
+    // An empty host turns email off, and clears the other settings too.
+    if visit.form.get("server").trim().is_empty() {
+        request.email = None;
+    }
+    // A password may begin or end with a space.
+    request.secret = visit.form.get("secret").to_owned();
+    request.update_mask = Some(mask);
+    request.etag = visit.form.get(site::VERSION).to_owned();
+    Ok(match site::save(visit, request).await? {
         Ok(()) => Reply::To(Url::Email.done("saved")),
         Err((status, text)) => page.error(status, text).into(),
     })
 }
 
-/// Creates the form's fields. If the form was submitted, also reads it into `email`, and stores an
-/// input error in `invalid`.
-fn form_fields(
-    visit: &Visit,
-    email: &mut proto::MailSettings,
-    has_secret: bool,
-    invalid: &mut Option<String>,
-) -> Vec<HtmlFormField> {
-    let mut bound = BoundFields::new(visit.is_form_submission().then_some(&visit.form));
-    bound
-        .text("server", "Host and port", &mut email.server)
+fn adjust(inputs: &mut MessageForm, has_secret: bool) {
+    inputs
+        .input("server")
         .help("For example, mail.example.org:587. Leave it empty to turn off email.");
-    bound
-        .text("tls", "Encryption", &mut email.tls)
-        .input(FormInputType::choice([
-            ("starttls", "STARTTLS, as on port 587"),
-            ("implicit", "TLS, as on port 465"),
-            ("none", "none, for a relay on each server's host"),
-        ]));
-    bound
-        .text("from", "Sender", &mut email.from)
-        .help("For example, id@example.org.");
-    bound
-        .text("user", "Username", &mut email.user)
-        .help("Leave it empty if the SMTP server needs no login.");
-    bound.add(site::secret_field("Password or client secret", has_secret));
-    site::number(
-        &mut bound,
-        ("rate", "Invitations per minute (600 if empty)"),
-        &mut email.invitations_per_minute,
-        invalid,
-    );
-    bound
-        .text("token-address", "Token endpoint", &mut email.token_address)
-        .fold("OAuth (XOAUTH2)");
-    bound.text("client-id", "Client ID", &mut email.client_id);
-    bound.text("scope", "Scopes", &mut email.scope);
-    if let Some(field) = confirmation::field(visit) {
-        bound.add(field).legend("Confirmation");
-    }
-    bound.fields
+    let tls = inputs.input("tls");
+    tls.help = None;
+    tls.input(FormInputType::choice([
+        ("starttls", "STARTTLS, as on port 587"),
+        ("implicit", "TLS, as on port 465"),
+        ("none", "none, for a relay on each server's host"),
+    ]));
+    inputs.move_after("tls", "server");
+    inputs.move_after("secret", "user");
+    site::explain_secret(inputs.input("secret"), has_secret);
 }
 
 fn facts(visit: &Visit, settings: &EmailSettings) -> PageSection {

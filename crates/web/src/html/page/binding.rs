@@ -57,20 +57,6 @@ impl<'a> BoundFields<'a> {
         field
     }
 
-    /// One value per line.
-    pub(crate) fn lines(
-        &mut self,
-        name: &str,
-        label: &str,
-        values: &mut Vec<String>,
-    ) -> &mut HtmlFormField {
-        let mut text = values.join("\n");
-        let field = self.text(name, label, &mut text);
-        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-        *values = lines.map(str::to_owned).collect();
-        field.input(FormInputType::Lines)
-    }
-
     pub(crate) fn flag(&mut self, name: &str, label: &str, value: &mut bool) -> &mut HtmlFormField {
         if let Some(submission) = self.submission {
             *value = submission.find(name).is_some();
