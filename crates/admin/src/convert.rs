@@ -20,7 +20,7 @@ use quorid_directory::{
     AttributeEdit, AttributeValue, ChangeAuthor, ChangeMetadata, ClearTextPassword, EditAction,
     GROUP_NAME, LOGIN_NAME, MalformedPasswordReason, ObjectKind, ObjectSelector, REAL_NAME,
     RequestId, Revision, Schema, SchemaAttribute, SearchFilter, StoredHash, Time, Username,
-    ValueError,
+    ValueError, stored_claim,
 };
 use quorid_passwords::import_hash;
 use quorid_service::{
@@ -133,7 +133,7 @@ fn named_values<'s>(
     values: &[String],
 ) -> Result<(&'s SchemaAttribute, Vec<AttributeValue>), RequestError> {
     let attribute = schema.by_name_or_alias(name)?;
-    let values = values.iter().map(|text| value(attribute, text));
+    let values = values.iter().map(|text| value(schema, attribute, text));
     Ok((attribute, values.collect::<Result<_, _>>()?))
 }
 
@@ -259,15 +259,17 @@ fn set(schema: &Schema, name: &str, text: &str) -> Result<AttributeEdit, Request
     let attribute = schema.by_name(name)?;
     Ok(AttributeEdit::set(
         attribute.number,
-        value(attribute, text)?,
+        value(schema, attribute, text)?,
     ))
 }
 
 pub(crate) fn value(
+    schema: &Schema,
     attribute: &SchemaAttribute,
     text: &str,
 ) -> Result<AttributeValue, RequestError> {
-    attribute.syntax.parse(text).map_err(|why| match why {
+    let text = stored_claim(schema, attribute.number, text);
+    attribute.syntax.parse(&text).map_err(|why| match why {
         ValueError::Name(why) if attribute.number == LOGIN_NAME => RequestError::Username(why),
         ValueError::Name(why) => RequestError::FullName(why),
         ValueError::Empty

@@ -40,7 +40,10 @@ pub use apps::{
     api::{ApiAccess, called_apis, exchangeable_scopes, grant_value},
     app::{self, is_api, is_app, is_oauth_client},
     assertion::Assertion,
-    claim::{Source, Subject, attribute_claims, claim_path, fill_template, filter_groups},
+    claim::{
+        Source, Subject, attribute_claims, claim_path, claim_source, fill_template, filter_groups,
+        stored_claim,
+    },
     cli_client, client,
     grant::{
         AffectedAccounts, GrantState, InvalidGrant, OauthAppGrant, SweepCursor, ValidGrant,

@@ -177,11 +177,13 @@ pub struct ImportColumnMapping {
 pub fn mapping(text: &str) -> Result<ImportColumnMapping, String> {
     let (column, name) = text
         .rsplit_once('=')
-        .ok_or("missing `=`; write column=field, such as E-mail=mail")?;
+        .ok_or("missing `=`; write column=field, such as E-mail=email")?;
     let column = column.trim();
     let name = name.trim();
     if column.is_empty() {
-        return Err("no column before the `=`; write column=field, such as E-mail=mail".to_owned());
+        return Err(
+            "no column before the `=`; write column=field, such as E-mail=email".to_owned(),
+        );
     }
     Ok(ImportColumnMapping {
         column: column.to_owned(),
@@ -201,7 +203,7 @@ impl ImportColumnMapping {
     /// hyphens instead of underscores.
     fn resolve(self, schema: &Schema) -> Result<MappedColumn<'_>, String> {
         let Self { column, name } = self;
-        let named = |name: &str| AccountField::named(schema, name);
+        let named = |name: &str| AccountField::named(schema, schema.stored_name(name));
         let field = named(&name.replace('-', "_")).or_else(|| named(&name));
         let field = field.ok_or_else(|| {
             let name = name.escape_debug();
@@ -951,7 +953,7 @@ mod tests {
     fn contradictory_column_options_are_refused() {
         for (maps, text, part) in [
             (
-                &["E-mail=mail"][..],
+                &["E-mail=email"][..],
                 "login_name,real_name",
                 "no column `E-mail`",
             ),
@@ -988,7 +990,7 @@ mod tests {
             let error = header(maps, text).expect_err(text);
             assert!(error.contains(part), "{text}: {error}");
         }
-        for (text, part) in [("mail", "E-mail=mail"), ("=mail", "no column")] {
+        for (text, part) in [("mail", "E-mail=email"), ("=mail", "no column")] {
             let error = mapping(text).expect_err(text);
             assert!(error.contains(part), "{text}: {error}");
         }

@@ -28,9 +28,10 @@ use quorid_api::{
     UpdateGroup,
 };
 use quorid_directory::{
+    Schema,
     access::EVERYBODY,
     app::{App, Kind, Protocol},
-    is_api,
+    claim_source, is_api, stored_claim,
 };
 use quorid_formats::SERVICE;
 
@@ -51,7 +52,7 @@ use super::{
 };
 use crate::{
     Change, Effect, Error, ErrorKind, Files, Result,
-    model::{names::Names, requests::ensure_saml_key},
+    model::{names::Names, requests::ensure_saml_key, schema},
     providers,
     reconcile::Write,
 };
@@ -173,6 +174,7 @@ impl Plan {
         // A new app is compared with an empty account.
         let account = &existing.clone().unwrap_or_default();
         let stored = StoredApp { account, mode };
+        resolve_claims(&mut spec, planned, client).await?;
         // Note the references to APIs and attributes that this command has yet to create.
         let mut planned_values =
             resolve_calls(&mut spec, account, &planned.apis, &names, client).await?;
@@ -503,6 +505,28 @@ async fn check_saml_key(id: &str, client: &Client) -> Result {
     Err(Error::invalid(why)
         .with_field("saml_key")
         .hint("quorid sso show"))
+}
+
+/// Gives the attributes in claims their stored names, so that the claims can be compared with the
+/// stored ones.
+async fn resolve_claims(spec: &mut CheckedSpec, planned: &PlannedNames, client: &Client) -> Result {
+    let builtin = Schema::builtin();
+    for (list, claims) in &mut spec.attributes {
+        let Ok(list) = builtin.by_name(list) else {
+            continue;
+        };
+        for claim in claims {
+            // A custom attribute takes precedence, even if this command has yet to create it.
+            if let Some(name) = claim_source(list.number, claim)
+                && builtin.stored_name(name) != name
+                && !planned.attributes.contains(name)
+            {
+                let schema = schema::read(client, Read::Linearizable).await?;
+                *claim = stored_claim(&schema, list.number, claim);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Sets `calls_api` to the ids of the called APIs. APIs that do not exist yet keep their names,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_api::{Attribute, AttributeEdit, Client, Password};
-use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
+use quorid_directory::{ObjectKind, Schema, SchemaAttribute, stored_claim};
 
 use super::{
     directory::{Directory, Kind, StoredObject, builtin_name, is_allowed_in_attributes_table},
@@ -69,7 +69,7 @@ impl Object {
         is_allowed: impl Fn(&SchemaAttribute) -> bool,
     ) -> Result {
         for (name, values) in attributes {
-            let definition = schema.by_name(name).map_err(|_| {
+            let definition = schema.by_name_or_alias(name).map_err(|_| {
                 Error::input(format!("there is no attribute `{name}`")).hint("quorid schema list")
             })?;
             if !is_allowed(definition) {
@@ -77,7 +77,15 @@ impl Object {
                     "`{name}` cannot be set under attributes; it is set by another key or by the servers"
                 )));
             }
-            self.set(definition, &values.texts())?;
+            if *name != definition.name && attributes.contains_key(&*definition.name) {
+                return Err(Error::input(format!(
+                    "`{name}` and `{}` are the same attribute; remove one of them",
+                    definition.name
+                )));
+            }
+            let stored = |text: &String| stored_claim(schema, definition.number, text);
+            let texts: Vec<_> = values.texts().iter().map(stored).collect();
+            self.set(definition, &texts)?;
         }
         Ok(())
     }

@@ -149,7 +149,7 @@ fn replace(
     } else {
         let row = schema.by_number(attribute);
         let row = row.expect("the attribute is built in or was found in this schema");
-        let values = texts.iter().map(|text| convert::value(row, text));
+        let values = texts.iter().map(|text| convert::value(schema, row, text));
         EditAction::Replace(values.collect::<Result<_, _>>()?)
     };
     Ok(AttributeEdit { attribute, action })

@@ -32,7 +32,7 @@ pub struct AttributeSpec {
     /// Object types that can have the attribute
     #[arg(long, value_enum, value_delimiter = ',', default_value = "accounts")]
     of: Vec<Holders>,
-    /// Who can change the attribute: owner, manager or operator (the Admin role)
+    /// Who can change the attribute: owner, manager or admin
     #[arg(long, value_name = "WHO", default_value = "manager")]
     changed_by: String,
     /// Who can read the attribute in a closed directory: everyone (anyone who can log in) or staff
@@ -154,7 +154,7 @@ pub fn definition(row: AttributeDefinition) -> Result<Definition> {
         unique: row.unique,
         indexed: row.indexed,
         changed_by: WriteAccess::parse(&row.changed_by)
-            .ok_or_else(|| Error::invalid("changed_by must be owner, manager or operator"))?,
+            .ok_or_else(|| Error::invalid("changed_by must be owner, manager or admin"))?,
         read_by: ReadAccess::parse(&row.read_by)
             .ok_or_else(|| Error::invalid("read_by must be everyone or staff"))?,
     };

@@ -17,7 +17,7 @@ use crate::{
         object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey},
         schema::{
             AttributeNumber, CLAIM, FORMER_SUBJECT, GROUP_FILTER, MACHINE_SUBJECT, MAIL,
-            ReadAccess, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
+            MAPPED_CLAIM, ReadAccess, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
         },
         syntax::referenced,
         value::AttributeValue,
@@ -178,6 +178,43 @@ impl<'a> Source<'a> {
             ("json", attribute) => Self::Json(attribute),
             _ => return None,
         })
+    }
+}
+
+/// The name of the attribute that a value of `list` copies. `None` if it copies none, or if `list`
+/// is not `claim`, `staff_claim` or `mapped_claim`.
+pub fn claim_source(list: AttributeNumber, text: &str) -> Option<&str> {
+    if [CLAIM, STAFF_CLAIM].contains(&list) {
+        return text.split_once('=').map(|(_, name)| name.trim_end());
+    }
+    if list != MAPPED_CLAIM {
+        return None;
+    }
+    let (_, placeholder) = text.rsplit_once('{')?;
+    let (placeholder, _) = placeholder.split_once('}')?;
+    if let Source::First(name) | Source::All(name) | Source::Json(name) =
+        Source::parse(placeholder)?
+    {
+        Some(name)
+    } else {
+        None
+    }
+}
+
+/// A value of `list` as it is stored: a [source](claim_source) such as `email` gets its stored
+/// name. Servers must call it before they propose a command, because the log is replayed as it is.
+pub fn stored_claim(schema: &Schema, list: AttributeNumber, text: &str) -> String {
+    let Some(name) = claim_source(list, text) else {
+        return text.to_owned();
+    };
+    // The name is at the end, or before the only closing brace.
+    let end = match text.rfind('}') {
+        Some(brace) if list == MAPPED_CLAIM => brace,
+        Some(_) | None => text.trim_end().len(),
+    };
+    match text[..end].strip_suffix(name) {
+        Some(before) => [before, schema.stored_name(name), &text[end..]].concat(),
+        None => text.to_owned(),
     }
 }
 

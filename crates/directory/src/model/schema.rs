@@ -19,6 +19,7 @@ use strum::IntoStaticStr;
 use crate::{
     engine::level::FeatureLevel,
     model::{object::ObjectKind, syntax::AttributeSyntax, truncate},
+    permissions::Role,
 };
 
 /// The attributes whose stored name is not the standard one, as (stored, standard).
@@ -117,8 +118,8 @@ impl Schema {
     /// Like [`by_name`](Self::by_name), but it also knows `email`, `username` and `full_name`,
     /// unless the site has its own attribute of that name.
     ///
-    /// Stored texts, such as rules, must not use it: a new custom attribute would change their
-    /// meaning.
+    /// Stored texts, such as claims, must have the [stored name](Self::stored_name): a new custom
+    /// attribute would change the meaning of an alias.
     pub fn by_name_or_alias(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
         self.by_name(name).or_else(|unknown| {
             let mut names = STANDARD_NAMES.into_iter();
@@ -127,6 +128,12 @@ impl Schema {
                 .ok_or(unknown)?;
             self.by_name(stored)
         })
+    }
+
+    /// The name that stored texts have for an attribute that a request names, such as `mail` for
+    /// `email`. An unknown name stays as it is.
+    pub fn stored_name<'a>(&'a self, name: &'a str) -> &'a str {
+        self.by_name_or_alias(name).map_or(name, |row| &*row.name)
     }
 
     /// The name under which people see an attribute, such as `email` for `mail`.
@@ -354,8 +361,11 @@ impl WriteAccess {
         self.into()
     }
 
-    /// Parses a `changed_by` value from the name that [`as_str`](Self::as_str) returns.
+    /// Parses a `changed_by` value: `admin`, or a name that [`as_str`](Self::as_str) returns.
     pub fn parse(text: &str) -> Option<Self> {
+        if text == Role::Operator.standard_name() {
+            return Some(Self::Operator);
+        }
         Self::ALL.into_iter().find(|access| access.as_str() == text)
     }
 }
@@ -405,10 +415,6 @@ impl UnknownAttributeError {
 fn suggestion(unknown: &str) -> String {
     const SIMILARITY_MIN: f64 = 0.8;
     const NAMES_MAX: usize = 3;
-    // Stored texts, such as rules, reject a standard name, so the stored one is the answer.
-    if let Ok(row) = Schema::builtin().by_name_or_alias(unknown) {
-        return format!("; did you mean `{}`?", row.name);
-    }
     let unknown = unknown.to_lowercase();
     let rows = Schema::builtin().rows().iter();
     let mut close: Vec<_> = rows
@@ -471,7 +477,6 @@ mod tests {
         for (name, expected) in [
             ("e-mail\n", "`e-mail\\n`; did you mean `email`?"),
             ("Titel", "`Titel`; did you mean `title`?"),
-            ("username", "`username`; did you mean `login_name`?"),
             ("xyzzy", "`xyzzy`"),
         ] {
             let error = Schema::builtin().by_name(name).expect_err("unknown");

@@ -91,8 +91,14 @@ async fn a_custom_attribute_keeps_a_name_that_is_also_a_spelling() {
     for condition in ["email=ana@example.org", "username=ana", "full_name=Ana"] {
         assert_eq!(run(&format!("get users --where {condition}")), "ana\n");
     }
-    // A stored rule would change its meaning with the custom attribute.
+    // Users can choose their addresses at an identity provider.
+    run("group create staff");
+    let rule = directory.run(&words("group rule staff email=*"));
+    let errors = String::from_utf8_lossy(&rule.stderr);
+    assert!(errors.contains("`email` cannot be in a rule"), "{errors}");
     directory.refuse(&words("group create all --set member_rule=email=*"));
+    run("service create wiki --set claim=contact=email --set subject=username");
+    run("service modify wiki --set mapped_claim=person.name={first:full_name}");
 
     run("schema create email");
     run("user modify ana --set email=private");
@@ -101,4 +107,42 @@ async fn a_custom_attribute_keeps_a_name_that_is_also_a_spelling() {
     assert_eq!(attributes["mail"], json!(["ana@example.org"]));
     assert_eq!(attributes["email"], "private");
     assert_eq!(run("get users --where email=ana@example.org"), "");
+
+    // The earlier claim keeps its meaning.
+    run("service modify wiki --add claim=private=email");
+    let wiki = &directory.lookup("wiki")["attributes"];
+    assert_eq!(wiki["claim"], json!(["contact=mail", "private=email"]));
+    assert_eq!(
+        wiki["mapped_claim"],
+        json!(["person.name={first:real_name}"])
+    );
+    assert_eq!(wiki["subject"], "login_name");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn files_and_mappings_take_the_standard_names() {
+    let directory = with_ana().await;
+    directory.set_up_sso();
+    let text = "[[service]]\nname = 'backup'\nattributes = { email = 'backup@example.org' }\n\
+                [[app]]\nname = 'wiki'\nredirect_uris = ['https://wiki.example.org/back']\n\
+                everybody = true\nsubject = 'email'\nclaims = { contact = 'email' }\n";
+    let file = directory.write_file("site.toml", text);
+    directory.succeed(&["apply", &file]);
+    directory.succeed(&["apply", &file, "--check"]);
+    assert_eq!(
+        directory.lookup("wiki")["attributes"]["claim"],
+        json!(["contact=mail"])
+    );
+    let found = directory.lookup("backup");
+    assert_eq!(found["attributes"]["mail"], json!(["backup@example.org"]));
+
+    let file = directory.write_file("users.csv", "A,B,C\nben,Ben Okri,ben@example.org\n");
+    let mut import = words("import --map A=username --map B=full_name --map C=email");
+    import.push(&file);
+    directory.succeed(&import);
+    let ben = directory.lookup("ben");
+    assert_eq!(ben["full_name"], "Ben Okri");
+    assert_eq!(ben["email"], "ben@example.org");
+
+    directory.succeed(&words("schema create badge --changed-by admin"));
 }

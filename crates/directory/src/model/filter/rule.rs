@@ -3,7 +3,7 @@
 //!
 //! **Invariant:** rules are stored as text, so their grammar is part of the stored format. A rule
 //! names no built-in attribute that *yields its name*, that is, is renamed when a custom attribute
-//! takes the name.
+//! takes the name. Nor does it name one that has an alias, which a custom attribute can take too.
 
 use std::collections::BTreeMap;
 
@@ -122,7 +122,10 @@ impl MemberRule {
         };
         let allowed_row = |number| {
             let row = schema.by_number(number).filter(|row| Self::may_name(row));
-            row.ok_or_else(|| InvalidRule::Attribute(schema.name(number).name.into_owned()))
+            row.ok_or_else(|| {
+                let name = schema.name(number).name;
+                InvalidRule::Attribute(Schema::standard_name(&name).to_owned())
+            })
         };
         Ok(match filter {
             SearchFilter::And(filters) => Self::And(convert_all(filters)?),

@@ -112,14 +112,14 @@ struct Parser<'t> {
     mode: Mode,
 }
 
-/// How the parser treats attribute names and values.
+/// How the parser treats values.
 #[derive(Clone, Copy)]
 enum Mode {
-    /// Names may be aliases such as `email`, and values and prefixes are normalized.
+    /// Values and prefixes are normalized.
     Search,
-    /// For the rules of groups, which are stored and must always mean the same. Names must be
-    /// exact, because a new custom attribute can take an alias. Values and prefixes stay as
-    /// written, because normalizing depends on Unicode tables, which may differ between servers.
+    /// For the rules of groups, which are stored and must always mean the same. Values and
+    /// prefixes stay as written, because normalizing depends on Unicode tables, which may differ
+    /// between servers.
     Verbatim,
 }
 
@@ -183,10 +183,7 @@ impl<'t> Parser<'t> {
             return Err(self.unexpected("`=` and a value"));
         }
         self.cursor += 1;
-        let attribute = match self.mode {
-            Mode::Search => self.schema.by_name_or_alias(name)?,
-            Mode::Verbatim => self.schema.by_name(name)?,
-        };
+        let attribute = self.schema.by_name_or_alias(name)?;
         let number = attribute.number;
         Ok(match (self.operand()?, self.mode) {
             (Operand::Any, _) => SearchFilter::Present { attribute: number },

@@ -14,7 +14,7 @@ use crate::{
         claim::{Subject, claim_path},
         client::{Flow, KEYCLOAK},
     },
-    model::name::Username,
+    model::{name::Username, schema::Schema},
     provisioning::{Feature, UserName},
 };
 
@@ -194,17 +194,23 @@ impl OauthSyntax {
                 check_shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
                 accept_if(!is_reserved(name), UNRESERVED_CLAIM)
             }
-            Self::Subject => accept_if(
-                Subject::parse(text).is_some(),
-                "id, mail, login_name or former_subject",
-            ),
+            Self::Subject => {
+                let name = Schema::builtin().stored_name(text);
+                let expected = "id, email, username or former_subject";
+                check_shape(Subject::parse(name).is_some(), expected)?;
+                Ok(name.to_owned())
+            }
             Self::ClientId => {
                 check_chars(text, CLIENT_ID, |c| c.is_ascii_graphic())?;
                 Ok(text.to_owned())
             }
             Self::OpenTo => accept_if([EVERYBODY, GROUPS].contains(&text), "everybody or groups"),
             Self::Flow => accept_if(Flow::ALL.map(Flow::as_str).contains(&text), FLOW),
-            Self::ScimUserName => accept_if(text.parse::<UserName>().is_ok(), "login_name or mail"),
+            Self::ScimUserName => {
+                let name = Schema::builtin().stored_name(text);
+                check_shape(name.parse::<UserName>().is_ok(), "username or email")?;
+                Ok(name.to_owned())
+            }
             Self::ScimFeature => accept_if(text.parse::<Feature>().is_ok(), SCIM_FEATURE),
             Self::SamlConsumer => saml_consumer(text),
             Self::SamlScope => {

@@ -15,7 +15,7 @@ use quorid_directory::{
     ObjectKind, ROLE, Role, Schema, SchemaAttribute, Section,
     access::{EVERYBODY, GROUPS},
     client::Flow,
-    is_true,
+    is_true, stored_claim,
 };
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
@@ -463,7 +463,7 @@ pub(crate) fn edits(
         if sent == current {
             continue;
         }
-        let action = match parse_values(row, &zone, &sent) {
+        let action = match parse_values(reader.schema(), row, &zone, &sent) {
             Ok(values) if values.is_empty() => EditAction::Clear,
             Ok(values) => EditAction::Replace(values),
             Err(InvalidInput(why)) => {
@@ -485,6 +485,7 @@ pub(crate) fn edits(
 
 /// Splits the text of a form field into values, and parses them. Blank ones are skipped.
 fn parse_values(
+    schema: &Schema,
     row: &SchemaAttribute,
     zone: &VisitorTimeZone,
     text: &str,
@@ -499,7 +500,7 @@ fn parse_values(
         if row.syntax == AttributeSyntax::Time {
             row.syntax.parse(&zone.picker_to_value(line))
         } else {
-            row.syntax.parse(line)
+            row.syntax.parse(&stored_claim(schema, row.number, line))
         }
     });
     let values = values.collect::<Result<Vec<_>, _>>();
