@@ -512,7 +512,7 @@ def check_import(browser, directory, team):
         browser.page.reload()
     done.wait_for()
     account = directory.account(name)
-    attributes = {"given_name": "Ruth", "family_name": "Lima", "mail": [f"{name}@example.org"]}
+    attributes = {"given_name": "Ruth", "family_name": "Lima", "email": [f"{name}@example.org"]}
     same((account["full_name"], account["attributes"]), ("Ruth Lima", attributes), "the imported account")
     browser.press("Choose another file")
 

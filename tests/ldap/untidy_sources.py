@@ -27,7 +27,7 @@ from testkit.checks import expect
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAINdamAGCsQq31Uv+08lkBzoO4XLz2qYjJa8CGmj3B1Ea laptop"
 # Neither schema has sshPublicKey.
 MAPPING = ("--map", "street=ssh_public_key")
-COMPARED = ("mail", "ssh_public_key", "department", "disabled")
+COMPARED = ("email", "ssh_public_key", "department", "disabled")
 
 
 class Mover(LossyReplica):
@@ -88,7 +88,7 @@ def duplicates(site: Site) -> None:
     said = sync(site)
     expect(
         "the warning names both users",
-        "adm-ana: mail `ana@corp.example` was left out: it belongs to `ana`" in said,
+        "adm-ana: email `ana@corp.example` was left out: it belongs to `ana`" in said,
         True,
     )
     expect("no entry is rejected", "rejected entries: 0" in said, True)
@@ -106,7 +106,7 @@ def changes(site: Site) -> None:
     source.hire("eli", "mail: office@corp.example")
     add_group(source, "cn=payroll,ou=sales", "payroll-sales", "eli")
     sync(site)
-    addresses = [site.values(name, "mail") for name in ("ben", "cy", "dee", "eli")]
+    addresses = [site.values(name, "email") for name in ("ben", "cy", "dee", "eli")]
     expected = [["south@corp.example"], ["north@corp.example"], [], ["office@corp.example"]]
     expect("addresses are swapped and passed on", addresses, expected)
     expect("the key is gone", site.values("ben", "ssh_public_key"), [])
@@ -155,7 +155,7 @@ def lagging_replica(site: Site, slapd: Slapd, processes: Processes) -> None:
 def state(site: Site) -> dict[str, Any]:
     """The enabled users, except for the two whose claims to an address are equal."""
     names = sorted(name for name in site.users() if not site.user(name)["disabled"])
-    compared = {name: [key for key in COMPARED if key != "mail" or name not in ("ben", "eli")] for name in names}
+    compared = {name: [key for key in COMPARED if key != "email" or name not in ("ben", "eli")] for name in names}
     return {name: [site.groups(name), *(site.values(name, key) for key in compared[name])] for name in names}
 
 

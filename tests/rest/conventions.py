@@ -218,6 +218,12 @@ def patches(site: Site) -> None:
                 f"{path}: {field} = {sent}", without(found, "lag", *VERSIONS), without(wanted, "lag", *VERSIONS)
             )
 
+    emails = ["cy@corp.test", "c@corp.test"]
+    for name in ("mail", "email"):
+        shown = api.call("PATCH", "/users/cy", {"attributes": {name: emails}})["attributes"]
+        check(f"`{name}` is shown as `email`", (shown["email"], "mail" in shown), (emails, False))
+    check("the admin role", api.get("/groups/admins")["attributes"]["role"], ["admin"])
+
     before = api.get("/users/cy")["attributes"]
     after = api.call("PATCH", "/users/cy", {"attributes": {"title": None}})
     check("null clears one attribute", after["attributes"], without(before, "title"))

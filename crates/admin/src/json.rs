@@ -8,6 +8,7 @@
 
 pub mod reader;
 pub mod shape;
+pub mod terms;
 pub mod writer;
 
 use prost::{Message, Name};

@@ -412,5 +412,6 @@ fn given_twice(field: AccountField<'_>) -> String {
 /// Message for a value that an account is imported without. A long value is shortened.
 pub fn left_out(attribute: &str, value: &str, why: impl fmt::Display) -> String {
     let shortened: String = value.chars().take(80).collect();
+    let attribute = Schema::standard_name(attribute);
     format!("{attribute} `{shortened}` was left out: {why}")
 }

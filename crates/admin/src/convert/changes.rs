@@ -38,6 +38,7 @@ fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto:
         attribute: attribute.to_owned(),
         before: before.to_vec(),
         after: after.to_vec(),
+        shadowed: false,
     };
     let changed = change::Done::Changed;
     let (name, display_name, done, attributes) = match change {
@@ -228,8 +229,10 @@ fn attribute(
     values: &AttributeValuesChange,
 ) -> proto::AttributeChange {
     let texts = |values: &[AttributeValue]| values.iter().map(ToString::to_string).collect();
+    let name = shown.schema.name(number).name;
     proto::AttributeChange {
-        attribute: shown.schema.name(number).name.to_string(),
+        attribute: name.to_string(),
+        shadowed: shown.schema.is_shadowed(&name),
         before: texts(&values.before),
         after: texts(&values.after),
     }

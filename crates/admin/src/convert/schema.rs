@@ -65,5 +65,6 @@ pub(crate) fn attribute_row(row: &SchemaAttribute) -> AttributeDefinition {
         indexed: row.indexed,
         changed_by: row.changed_by.as_str().to_owned(),
         read_by: row.read_by.as_str().to_owned(),
+        shadowed: false,
     }
 }

@@ -9,9 +9,13 @@ use prost::{
     encoding::{WireType, decode_key, decode_varint},
 };
 use prost_types::Timestamp;
+use quorid_api::proto::json_rule::Term;
 use serde::{Serialize, Serializer, ser::SerializeMap};
 
-use super::shape::{Count, Field, Object, Shape};
+use super::{
+    shape::{Count, Field, Object, Shape},
+    terms::translate,
+};
 
 const VALID: &str = "this process has encoded the message";
 
@@ -112,6 +116,16 @@ fn write_fields<M: SerializeMap>(
         }
         match field.flattened() {
             Some(inner) => write_fields(inner, &Message::decode(message.bytes(field.number)), map)?,
+            None if field.rule.term() != Term::Unspecified => {
+                let texts = message.texts(field.number);
+                let mut texts =
+                    texts.map(|text| translate(field.rule.term(), text, object, message));
+                if field.count == Count::List {
+                    map.serialize_entry(&field.key, &texts.collect::<Vec<_>>())?;
+                } else {
+                    map.serialize_entry(&field.key, &texts.next())?;
+                }
+            }
             None => map.serialize_entry(&field.key, &Values(field, message))?,
         }
     }

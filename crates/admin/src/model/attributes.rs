@@ -9,10 +9,11 @@ use quorid_directory::{
     AttributeSyntax, AttributeValue, Schema, SchemaAttribute, ValueError, is_true,
 };
 
-use crate::status::RequestError;
+use crate::{json::terms::standard_value, status::RequestError};
 
-/// Converts attributes with their stored values. Omits those without values.
+/// Converts attributes with their stored values to the manual's terms. Omits those without values.
 pub fn to_struct<'a>(
+    schema: &Schema,
     attributes: impl IntoIterator<Item = (&'a SchemaAttribute, &'a [AttributeValue])>,
 ) -> Struct {
     let mut fields = BTreeMap::new();
@@ -26,7 +27,7 @@ pub fn to_struct<'a>(
                 Kind::ListValue(ListValue { values }).into()
             }
         };
-        fields.insert(attribute.name.to_string(), value);
+        fields.insert(schema.shown_name(&attribute.name).to_owned(), value);
     }
     Struct { fields }
 }
@@ -36,7 +37,9 @@ fn scalar(attribute: &SchemaAttribute, value: &AttributeValue) -> Value {
         AttributeValue::Text(text) if attribute.syntax == AttributeSyntax::Flag => {
             Kind::BoolValue(is_true(text))
         }
-        AttributeValue::Text(text) => Kind::StringValue(text.clone()),
+        AttributeValue::Text(text) => {
+            Kind::StringValue(standard_value(&attribute.name, text).to_owned())
+        }
         // The only numbers are POSIX numbers, whose 32 bits convert exactly.
         AttributeValue::Number(number) => Kind::NumberValue(*number as f64),
     };
@@ -102,11 +105,11 @@ mod tests {
                 "4294967294",
                 Kind::NumberValue(4294967294.0),
             ),
-            ("mail", "ana@example.org", Kind::ListValue(emails)),
+            ("email", "ana@example.org", Kind::ListValue(emails)),
         ] {
-            let attribute = schema.by_name(name).unwrap();
+            let attribute = schema.by_name_or_alias(name).unwrap();
             let values = [attribute.syntax.parse(text).unwrap()];
-            let object = to_struct([(attribute, &values[..])]);
+            let object = to_struct(schema, [(attribute, &values[..])]);
             assert_eq!(object.fields[name].kind, Some(kind));
             let texts = vec![text.to_owned()];
             assert_eq!(from_struct(schema, object), Ok(vec![(attribute, texts)]));

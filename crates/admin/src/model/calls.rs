@@ -21,7 +21,14 @@ impl Call<'_> {
             .attributes(self.caller, consistency)
             .await?;
         Ok(found.map(|(schema, level)| ListAttributesResponse {
-            attributes: schema.rows().iter().map(convert::attribute_row).collect(),
+            attributes: schema
+                .rows()
+                .iter()
+                .map(|row| AttributeDefinition {
+                    shadowed: schema.is_shadowed(&row.name),
+                    ..convert::attribute_row(row)
+                })
+                .collect(),
             feature_level: level.0,
         }))
     }

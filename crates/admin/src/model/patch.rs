@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 
 use prost_types::{FieldMask, Struct};
 use quorid_directory::{
-    AttributeEdit, AttributeNumber, DISABLED, DirectoryObject, EditAction, HOLDS, Hold, MAIL,
+    AttributeEdit, AttributeNumber, DISABLED, DirectoryObject, EditAction, HOLDS, Hold, MAIL, ROLE,
     Schema,
 };
 use quorid_service::PasswordChange;
 
 use super::{attributes::from_struct, names::builtin_row};
-use crate::{convert, status::RequestError};
+use crate::{convert, json::terms::standard_role, status::RequestError};
 
 /// The fields that a request gives a user, a service account or a group. `None` keeps a value.
 #[derive(Default)]
@@ -90,7 +90,11 @@ impl Patch {
         let mut edits = Vec::new();
         for (number, texts) in wanted {
             // Compare before parsing: a value that the reader sees only in part is not valid.
-            if texts != stored(number) {
+            let stored = stored(number);
+            let roles = stored.iter().map(|role| standard_role(role));
+            let is_same =
+                texts == stored || (number == ROLE && roles.eq(texts.iter().map(String::as_str)));
+            if !is_same {
                 edits.push(replace(schema, number, &texts)?);
             }
         }
@@ -206,14 +210,15 @@ mod tests {
             (MAIL, "ana@example.org"),
             (DISABLED, "true"),
             (HOLDS, "import:hr"),
+            (ROLE, "operator"),
             (WEBHOOK_ADDRESS, "https://example.org/#hidden"),
         ]);
-        let shown = [MAIL, HOLDS, WEBHOOK_ADDRESS]
+        let shown = [MAIL, HOLDS, ROLE, WEBHOOK_ADDRESS]
             .map(|number| (builtin_row(schema, number), before.values(number)));
         let patch = Patch {
             email: Some("ana@example.org".to_owned()),
             disabled: Some(true),
-            attributes: Some(to_struct(shown)),
+            attributes: Some(to_struct(schema, shown)),
             ..Patch::default()
         };
         assert_eq!(patch.edits(schema, Some(&before)), Ok(Vec::new()));

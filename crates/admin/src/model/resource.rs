@@ -204,6 +204,7 @@ pub(super) const FIELDS: [AttributeNumber; 4] = [LOGIN_NAME, REAL_NAME, GROUP_NA
 pub(crate) fn attributes(shown: &VisibleObject) -> Struct {
     let attributes = shown.object.attributes.iter();
     to_struct(
+        &shown.schema,
         attributes
             .filter(|(number, _)| !FIELDS.contains(number))
             .filter_map(|(number, values)| Some((shown.schema.by_number(*number)?, &values[..]))),

@@ -75,7 +75,9 @@ fn attributes(attributes: Vec<Attribute>, schema: &Schema) -> Struct {
             Ok(row) if FIELDS.contains(&row.number) => {}
             Ok(row) => {
                 let values: Vec<_> = values.into_iter().map(|text| value(row, text)).collect();
-                object.fields.extend(to_struct([(row, &values[..])]).fields);
+                object
+                    .fields
+                    .extend(to_struct(schema, [(row, &values[..])]).fields);
             }
             Err(_) => {
                 let values = values.into_iter().map(Value::from).collect();

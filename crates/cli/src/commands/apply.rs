@@ -175,7 +175,7 @@ fn show_difference(
     json["last_change"] = json!(change.map(|change| json!({
         "revision": change.revision,
         "time": time(change.time),
-        "actor": change.actor,
+        "actor": quorid_admin::json::terms::standard_actor(&change.actor),
         "actor_login_name": change.actor_login_name,
     })));
     let state = match difference.action {

@@ -7,7 +7,10 @@ use std::pin::pin;
 
 use clap::Args;
 use futures_util::StreamExt as _;
-use quorid_admin::{json::Json, site::settings::format_duration};
+use quorid_admin::{
+    json::{Json, terms::standard_value},
+    site::settings::format_duration,
+};
 use quorid_api::{
     AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
     proto::{
@@ -22,7 +25,6 @@ use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
-    objects::standard_value,
     record::{author, if_empty, prefixed, time, with_remark},
     terminal::{STRONG, escape},
 };
@@ -361,6 +363,7 @@ fn with_units(change: &AttributeChange) -> AttributeChange {
         attribute: change.attribute.clone(),
         before: change.before.iter().map(display).collect(),
         after: change.after.iter().map(display).collect(),
+        shadowed: change.shadowed,
     }
 }
 
@@ -397,6 +400,7 @@ mod tests {
             attribute: name.to_owned(),
             before: before.iter().map(ToString::to_string).collect(),
             after: after.iter().map(ToString::to_string).collect(),
+            shadowed: false,
         };
         Change {
             revision: 17,
@@ -459,6 +463,7 @@ mod tests {
                 attribute: attribute.to_owned(),
                 before: before.iter().map(ToString::to_string).collect(),
                 after: vec![after.to_owned()],
+                shadowed: false,
             }],
             ..Change::default()
         };

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 use futures_util::stream;
 use quorid_admin::{
-    json::Json,
+    json::{Json, terms::standard_role},
     model::{names::Names, schema::AttributeSpec},
 };
 use quorid_api::{AttributeDefinition, NewAttribute, Read};
@@ -79,7 +79,13 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
 
 /// Columns of `quorid schema list`.
 const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
-    ("name", |row| row.name.clone()),
+    ("name", |row| {
+        if row.shadowed {
+            row.name.clone()
+        } else {
+            Schema::standard_name(&row.name).to_owned()
+        }
+    }),
     ("number", |row| row.number.to_string()),
     ("of", |row| row.kinds.join(",")),
     ("syntax", |row| row.syntax.clone()),
@@ -90,7 +96,9 @@ const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
     }),
     ("unique", |row| if row.unique { "yes" } else { "-" }.into()),
     ("index", |row| if row.indexed { "yes" } else { "-" }.into()),
-    ("changed by", |row| row.changed_by.clone()),
+    ("changed by", |row| {
+        standard_role(&row.changed_by).to_owned()
+    }),
     ("read by", |row| row.read_by.clone()),
 ];
 

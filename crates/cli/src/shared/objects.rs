@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use prost_types::Timestamp;
 use quorid_admin::{
-    json::{self, Json},
+    json::{self, Json, terms::standard_value},
     model::{
         names::{default_name, values},
         schema, typed,
@@ -14,7 +14,7 @@ use quorid_api::{
     Account, Attribute, Group, Member, Read, Reason,
     proto::{DirectoryGroup, ReferencedAccount, ServiceAccount, User},
 };
-use quorid_directory::{LoginBlock, ROLE, Role, Schema, Time};
+use quorid_directory::{LoginBlock, Schema, Time};
 use quorid_formats::{KIND, SERVICE};
 use serde::Serialize;
 
@@ -113,14 +113,6 @@ pub(crate) fn login_block(account: &Account) -> Option<LoginBlock> {
         values.first().map_or("", String::as_str)
     };
     LoginBlock::evaluate(text, Time(now_ms()))
-}
-
-/// The form in which people see a value: the standard name of a role, or else the value itself.
-pub(crate) fn standard_value<'a>(attribute: &str, value: &'a str) -> &'a str {
-    match Role::parse(value) {
-        Some(role) if attribute == default_name(ROLE) => role.standard_name(),
-        Some(_) | None => value,
-    }
 }
 
 /// Formats an account as several lines of text.

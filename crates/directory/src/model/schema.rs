@@ -144,6 +144,23 @@ impl Schema {
         found.map_or(name, |(_, standard)| standard)
     }
 
+    /// Whether a custom attribute has the [standard name](Self::standard_name) of the attribute
+    /// `name`, which people then see under its stored name.
+    pub fn is_shadowed(&self, name: &str) -> bool {
+        let standard = Self::standard_name(name);
+        let mut custom = self.custom_attributes().iter();
+        standard != name && custom.any(|row| row.name == standard)
+    }
+
+    /// The [standard name](Self::standard_name), unless it is [shadowed](Self::is_shadowed).
+    pub fn shown_name<'a>(&self, name: &'a str) -> &'a str {
+        if self.is_shadowed(name) {
+            name
+        } else {
+            Self::standard_name(name)
+        }
+    }
+
     /// The built-in attribute with this [built-in name](SchemaAttribute::builtin_name), whatever it
     /// is called at this site.
     pub fn by_builtin_name(&self, name: &str) -> Option<&SchemaAttribute> {

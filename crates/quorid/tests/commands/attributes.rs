@@ -159,6 +159,7 @@ fn shown(account: &Value, attribute: &SchemaAttribute) -> Value {
     match &*attribute.name {
         "login_name" => account["username"].clone(),
         "real_name" => account["full_name"].clone(),
+        "mail" => account["attributes"]["email"].clone(),
         "disabled" => account["disabled"].clone(),
         name => account["attributes"][name].clone(),
     }
@@ -431,6 +432,7 @@ async fn an_attribute_of_the_site_is_listed_searched_mapped_and_judged_like_othe
     ];
     let added: Value = serde_json::from_str(&directory.succeed(&add)).expect("JSON");
     assert_eq!(added["number"], 1000);
+    assert_eq!(added["changed_by"], "admin");
     let listed = directory.succeed(&["schema", "list", "--output", "json"]);
     let rows: Vec<Value> = listed
         .lines()
@@ -556,7 +558,7 @@ async fn edits_replace_add_and_remove_and_a_new_account_may_have_attributes() {
             .map(|name| format!("{name}@example.org"))
             .collect();
         assert_eq!(
-            directory.lookup("ana")["attributes"]["mail"],
+            directory.lookup("ana")["attributes"]["email"],
             Value::from(expected)
         );
     }

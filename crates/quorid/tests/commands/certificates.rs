@@ -103,7 +103,7 @@ async fn a_revoked_admin_is_out_at_once_and_back_with_another_certificate() {
     thief.settings().await.expect("an operator");
 
     let told = directory.succeed(&["cluster", "revoke", "admin", "ana", "--yes"]);
-    assert!(told.contains("operator  ana"), "{told}");
+    assert!(told.contains("admin  ana"), "{told}");
     let until = told.split_whitespace().last().expect("a time");
     let until = until.trim_end_matches('Z');
     let changes = directory.succeed(&["changes"]);

@@ -52,7 +52,7 @@ async fn preset_imports_usernames_dates_and_managers() {
     assert_eq!((exit, counts(&summary)), (7, [0, 1, 0, 1]), "{stderr}");
     assert_eq!(directory.lookup("ben")["full_name"], "Benjamin Okri");
     let zoe = &directory.lookup("zoe")["attributes"];
-    assert_eq!(zoe["mail"], json!(["zoe.lima@example.org"]));
+    assert_eq!(zoe["email"], json!(["zoe.lima@example.org"]));
 
     // A sync removes the old manager even if the new one is unknown.
     let text = "Employee #,First Name,supervisorId\n101,Zoë,\n102,Ben,999\n103,Cy,\n";

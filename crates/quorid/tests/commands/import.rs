@@ -45,7 +45,7 @@ async fn files_of_other_programs_are_imported_by_mapping_their_columns() {
     assert_eq!(ada["full_name"], "Ada L");
     assert_eq!(
         ada["attributes"],
-        json!({"given_name": "Ada", "family_name": "L", "mail": ["ada@example.org"]})
+        json!({"given_name": "Ada", "family_name": "L", "email": ["ada@example.org"]})
     );
 
     let cloud = directory.write_file("cloud.csv", CLOUD);
@@ -88,7 +88,7 @@ async fn files_of_other_programs_are_imported_by_mapping_their_columns() {
         "emails=mail",
     ]);
     assert_eq!(
-        directory.lookup("cy")["attributes"]["mail"],
+        directory.lookup("cy")["attributes"]["email"],
         json!(["cy@example.org", "c@example.org"])
     );
 }
@@ -172,13 +172,13 @@ async fn an_update_changes_what_the_file_says_and_nothing_else() {
     assert_eq!(ana["full_name"], "Some One");
     assert_eq!(
         ana["attributes"],
-        json!({"mail": ["a@example.org", "ana@example.org"], "title": "Head", "department": "Sales"})
+        json!({"email": ["a@example.org", "ana@example.org"], "title": "Head", "department": "Sales"})
     );
     let ben = directory.lookup("ben");
     assert_eq!(ben["full_name"], "Ben Okri");
     assert_eq!(
         ben["attributes"],
-        json!({"mail": ["ben@example.org"], "title": "Head"})
+        json!({"email": ["ben@example.org"], "title": "Head"})
     );
     let cleo = directory.lookup("cleo.m");
     assert_eq!(cleo["id"], id);

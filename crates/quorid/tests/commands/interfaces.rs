@@ -435,7 +435,7 @@ async fn the_command_and_the_console_import_a_file_alike() {
     for answer in [command, Answer::of_page(&preview), Answer::of_page(&result)] {
         for message in [
             "separate multiple groups with semicolons, or create it first",
-            "mail no address was left out",
+            "email no address was left out",
             "email olga@example.org already belongs to account",
             "username olga already belongs to account",
         ] {

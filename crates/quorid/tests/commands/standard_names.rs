@@ -56,6 +56,10 @@ async fn commands_take_an_email_address_for_a_user() {
         "{staff}"
     );
     assert!(run("history group:staff").contains("\n  role: admin\n"));
+    assert_eq!(
+        directory.group("staff")["attributes"]["role"],
+        json!(["admin"])
+    );
     run("user delete ana@example.org");
     let (code, _) = directory.refuse(&words("user disable ana@example.org"));
     assert_eq!(code, Some(3));
@@ -108,6 +112,16 @@ async fn a_custom_attribute_keeps_a_name_that_is_also_a_spelling() {
     assert_eq!(attributes["email"], "private");
     assert_eq!(run("get users --where email=ana@example.org"), "");
 
+    for (command, key) in [("schema list", "name"), ("history ana", "attribute")] {
+        let json = run(&format!("{command} --output json"));
+        for name in ["username", "mail", "email"] {
+            assert!(
+                json.contains(&format!(r#""{key}":"{name}""#)),
+                "{name}: {json}"
+            );
+        }
+    }
+
     // The earlier claim keeps its meaning.
     run("service modify wiki --add claim=private=email");
     let wiki = &directory.lookup("wiki")["attributes"];
@@ -134,7 +148,7 @@ async fn files_and_mappings_take_the_standard_names() {
         json!(["contact=mail"])
     );
     let found = directory.lookup("backup");
-    assert_eq!(found["attributes"]["mail"], json!(["backup@example.org"]));
+    assert_eq!(found["attributes"]["email"], json!(["backup@example.org"]));
 
     let file = directory.write_file("users.csv", "A,B,C\nben,Ben Okri,ben@example.org\n");
     let mut import = words("import --map A=username --map B=full_name --map C=email");

@@ -196,6 +196,7 @@ fn told_of_directory(revision: u64, record: &DirectoryRecord) -> Change {
         attribute: attribute.to_owned(),
         before: before.into_iter().collect(),
         after: after.into_iter().collect(),
+        shadowed: false,
     };
     let some = |number: u64| Some(number.to_string());
     let (name, display_name, done, attributes) = match &record.change {
@@ -326,6 +327,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
                 attribute: schema.name(*number).name.to_string(),
                 before: texts(&values.before),
                 after: texts(&values.after),
+                shadowed: schema.is_shadowed(&schema.name(*number).name),
             })
             .collect(),
         password: match record.password {

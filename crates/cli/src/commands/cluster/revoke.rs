@@ -130,7 +130,7 @@ fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
     let rows = revoked.iter().filter_map(|revocation| {
         let (role, name) = match revocation.holder.as_ref()? {
             Holder::Server(name) => ("server", name),
-            Holder::Operator(name) => ("operator", name),
+            Holder::Operator(name) => ("admin", name),
         };
         let issued_until = time_of_seconds(revocation.issued_until_ms / 1_000);
         Some((role, name, issued_until))

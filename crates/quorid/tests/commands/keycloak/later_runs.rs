@@ -181,7 +181,7 @@ async fn a_user_who_was_made_again_gets_the_name_and_nothing_else_of_the_old_acc
     }
     let new = directory.lookup("ben");
     assert_ne!(new["id"], old);
-    assert_eq!(new["attributes"]["mail"], json!(["ben@example.org"]));
+    assert_eq!(new["attributes"]["email"], json!(["ben@example.org"]));
     assert_eq!(new["groups"], json!([]));
     assert!(
         directory
@@ -399,9 +399,9 @@ async fn one_run_swaps_addresses_removes_values_and_names_who_has_a_taken_one() 
         assert!(ended.text.contains("it belongs to `ben`"), "{}", ended.text);
     }
 
-    assert_eq!(values("ben", "mail"), json!(["south@example.org"]));
-    assert_eq!(values("cleo", "mail"), json!(["north@example.org"]));
-    assert_eq!(values("dora", "mail"), Value::Null);
+    assert_eq!(values("ben", "email"), json!(["south@example.org"]));
+    assert_eq!(values("cleo", "email"), json!(["north@example.org"]));
+    assert_eq!(values("dora", "email"), Value::Null);
     assert_eq!(values("ben", "department"), Value::Null);
     assert_eq!(values("ben", "title"), "Clerk");
 }

@@ -63,11 +63,11 @@ async fn a_conflict_costs_one_value_and_names_both_users() {
     assert_eq!(said.code, Some(0), "{said:?}");
     for line in [
         "remove user1 from sales",
-        "user1: mail `shop@example.org` was left out: it belongs to `user2`",
+        "user1: email `shop@example.org` was left out: it belongs to `user2`",
         "user4: posix_number `10000` was left out: it belongs to `user3`",
-        "user5: mail `gone@example.org` was left out: it belongs to the deleted account `gone`",
-        "user6: login_name `user7` was left out: it belongs to `user7`",
-        "adm-ana: mail `ana@example.org` was left out: it belongs to `ana`",
+        "user5: email `gone@example.org` was left out: it belongs to the deleted account `gone`",
+        "user6: username `user7` was left out: it belongs to `user7`",
+        "adm-ana: email `ana@example.org` was left out: it belongs to `ana`",
         "group Unix Admins: posix_number `10005` was left out",
         "2 created, 1 updated, 8 unchanged, 1 losing access; rejected entries: 0; values left out: 6",
     ] {
