@@ -123,7 +123,7 @@ impl Object {
     pub fn cached<M: Name + 'static>() -> &'static Arc<Self> {
         static KNOWN: LazyLock<Mutex<HashMap<TypeId, &'static Arc<Object>>>> =
             LazyLock::new(Mutex::default);
-        *KNOWN.lock().entry(TypeId::of::<M>()).or_insert_with(|| {
+        KNOWN.lock().entry(TypeId::of::<M>()).or_insert_with(|| {
             let message = DESCRIPTORS.get_message_by_name(&M::full_name());
             let object = Self::new(&message.expect("the API has this message"));
             &*Box::leak(Box::new(Arc::new(object)))

@@ -21,7 +21,7 @@ use crate::{
     ErrorKind,
     call::{Call, CallResult},
     convert, patch,
-    status::{CallError, RequestError},
+    status::RequestError,
 };
 
 impl Call<'_> {

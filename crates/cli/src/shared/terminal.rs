@@ -135,19 +135,6 @@ impl CliOutputWriter {
         self.line(TextTable::from_items(&items, columns).to_string())
     }
 
-    /// Like [`table`](Self::table), for items that have already been read.
-    pub(crate) fn rows<T: Serialize>(
-        self,
-        items: &[T],
-        columns: &[TextColumn<T>],
-    ) -> CommandResult {
-        if self.is_json() {
-            items.iter().try_for_each(|item| self.json(item))?;
-            return self.flush();
-        }
-        self.line(TextTable::from_items(items, columns).to_string())
-    }
-
     /// Prints messages of the API: each as one line of JSON, or else as a table of these JSON keys.
     pub(crate) fn messages<M: Message + Name + 'static>(
         self,

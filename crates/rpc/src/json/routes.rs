@@ -81,7 +81,7 @@ pub(super) enum Reply {
         field: Option<u32>,
     },
     /// A JSON object with arbitrary keys.
-    Map(Field),
+    Map(Box<Field>),
     /// Numbers of the fields of the response.
     File {
         content: u32,
@@ -229,7 +229,9 @@ impl Reply {
                 object: inner.clone(),
                 field: Some(field(name).number),
             },
-            None if matches!(field(name).shape, Shape::AnyObject) => Self::Map(field(name).clone()),
+            None if matches!(field(name).shape, Shape::AnyObject) => {
+                Self::Map(Box::new(field(name).clone()))
+            }
             None => Self::File {
                 content: field(name).number,
                 content_type: field("content_type").number,

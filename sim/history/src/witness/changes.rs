@@ -300,6 +300,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
     };
     let texts = |values: &[AttributeValue]| values.iter().map(ToString::to_string).collect();
     Change {
+        groups: Vec::new(),
         revision,
         time: None,
         actor: record.stamp.author(),
@@ -379,6 +380,7 @@ fn without_present_names(change: &Change) -> Change {
     let mut change = change.clone();
     change.time = None;
     change.actor_login_name.clear();
+    change.groups.clear();
     for member in &mut change.members {
         member.display_name.clear();
     }
