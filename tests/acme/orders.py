@@ -56,6 +56,10 @@ def check_grpc(cluster: Cluster, ca: AcmeCa) -> None:
         for more in ({"QUORID_TOKEN": token}, {"QUORID_TOKEN": "wrong"}, {})
     ]
     expect("gRPC on port 443 needs valid credentials", codes, [0, 4, 4])
+    command = [str(cluster.admin.program), "backup", "--unencrypted", "-"]
+    backup = subprocess.run(command, env=bare | {"QUORID_TOKEN": token}, capture_output=True, check=False)
+    found = (backup.returncode, backup.stdout, b"client port" in backup.stderr)
+    expect("port 443 serves no backup", found, (4, b"", True))
 
 
 def terms() -> None:

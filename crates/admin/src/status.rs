@@ -535,6 +535,13 @@ pub fn starting() -> Status {
     info(Code::Unavailable, Reason::NoQuorum).status(STARTING.trim_end())
 }
 
+/// Creates the gRPC error for a backup that is requested on the HTTPS port.
+pub fn backup_on_https_port() -> Status {
+    let message = "backups are not served on the HTTPS port; connect to a server's client port \
+        (7400 by default)";
+    info(Code::PermissionDenied, Reason::NotPermitted).status(message)
+}
+
 /// Creates the gRPC error for a call that exceeded its time limit.
 pub fn deadline_exceeded(deadline: Duration) -> Status {
     let message = format!(

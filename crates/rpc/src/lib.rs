@@ -13,6 +13,7 @@ mod requests;
 use std::sync::Arc;
 
 use axum::{middleware, response::IntoResponse as _, routing::any};
+use quorid_admin::status;
 use quorid_frontend::{
     Frontend,
     methods::{API_SERVICES, DESCRIPTORS},
@@ -45,6 +46,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
 /// API, every call needs valid credentials, which are checked before its body is read.
 pub fn public_router(frontend: &Arc<Frontend>) -> axum::Router {
     with_api_services(axum::Router::new(), frontend)
+        .route("/quorid.v1.Cluster/Backup", any(deny_backup))
         .route_layer(middleware::from_fn_with_state(
             Arc::clone(frontend),
             call_middleware::require_login,
@@ -54,6 +56,11 @@ pub fn public_router(frontend: &Arc<Frontend>) -> axum::Router {
             call_middleware::wrap,
         ))
         .route_layer(middleware::from_fn(reject_other_protocols))
+}
+
+/// Keeps password hashes and the cluster secret off a port that is open to the internet.
+async fn deny_backup() -> axum::response::Response {
+    status::backup_on_https_port().into_http()
 }
 
 fn with_api_services(mut router: axum::Router, frontend: &Arc<Frontend>) -> axum::Router {
