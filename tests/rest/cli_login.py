@@ -14,6 +14,7 @@ from oauth_site import PASSWORD, TIMEOUT_S, Site
 from workload_issuer import MAIN_BRANCH, WorkloadIssuer
 
 from testkit import Browser, wait_for
+from testkit.browser import Navigation
 from testkit.checks import expect, report
 from testkit.laptop import Laptop, exit_code
 
@@ -51,6 +52,7 @@ def check_user_without_role(site: Site, laptop: Laptop, browser: Browser) -> Non
     browser.open(url)
     browser.submit(name="cleo", password=PASSWORD)
     expect("the consent page says what it grants", WARNING in browser.page.text, True)
+    expect("it cannot be framed", browser.page.headers["X-Frame-Options"], "DENY")
     redirect = answer(browser, "allow")
     response = query(redirect)
     callback = redirect.split("?")[0]
@@ -69,8 +71,25 @@ def check_user_without_role(site: Site, laptop: Laptop, browser: Browser) -> Non
     codes = [laptop.attempt("whoami", QUORID_SERVERS=server, QUORID_TOKEN=value).returncode for value in tokens]
     expect("`whoami` needs a valid API token, but no role", codes, [0, DENIED])
 
-    page = browser.open(url.replace("http%3A%2F%2F127.0.0.1", "http%3A%2F%2Fapp.example.org"))
-    expect("the client has no redirect URI on another host", (page.status, page.has_form("answer")), (400, False))
+    check_authorization_request(browser, url)
+
+
+def check_authorization_request(browser: Browser, url: str) -> None:
+    """`url` is a valid authorization request of the built-in client."""
+    endpoint = url.split("?")[0]
+    for uri in (
+        "http://app.example.org/callback",
+        f"{LOOPBACK}.example.org/callback",
+        f"{LOOPBACK}:80@example.org/callback",
+        f"{LOOPBACK}:8000/callback/more",
+    ):
+        page = browser.send(Navigation(f"{endpoint}?{urlencode(query(url) | {'redirect_uri': uri})}"))
+        expect(f"{uri} is not a redirect URI", (page.status, page.has_form("answer")), (400, False))
+    without_pkce = {name: value for name, value in query(url).items() if not name.startswith("code_challenge")}
+    for request in (without_pkce, query(url) | {"code_challenge_method": "plain"}):
+        redirect = browser.follow_until(LOOPBACK, Navigation(f"{endpoint}?{urlencode(request)}"))
+        assert redirect, browser.page
+        expect("a login needs PKCE with S256", query(redirect.url).get("error"), "invalid_request")
 
 
 def check_mfa(site: Site, laptop: Laptop, browser: Browser) -> None:
@@ -131,6 +150,9 @@ def check_device(site: Site, laptop: Laptop, browser: Browser) -> None:
     expect("the device page says what it grants", WARNING in page.text, True)
     browser.submit(answer="allow")
     expect("without a browser, the device flow logs in", (exit_code(login), whoami(laptop)), (0, ("cleo", "login")))
+    # The login above was the first of the 30 that an IP address may begin.
+    errors = [site.oauth("device", scope="admin:read", **CLIENT).body.get("error") for _ in range(30)]
+    expect("device logins are limited per IP address", errors, [None] * 29 + ["slow_down"])
 
 
 def check_workload(site: Site) -> None:

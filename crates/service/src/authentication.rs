@@ -29,24 +29,26 @@ pub(crate) mod lock;
 pub(crate) mod logins;
 pub(crate) mod password_links;
 pub(crate) mod passwords;
+mod rate_limiter;
 pub(crate) mod recent_logins;
 pub(crate) mod rehash;
 pub(crate) mod sessions;
 pub(crate) mod tokens;
 pub(crate) mod usernames;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::Principal;
 use quorid_passwords::HashPool;
 use quorid_runtime::seams::RandomByteSource;
+use tokio::time::Instant;
 
 use self::{
-    by_token::TokenLastUseTimes, forgotten_passwords::PasswordResetRateLimiter,
-    guard::PasswordGuessThrottle, logins::VerifiedLoginCache, recent_logins::LoginTable,
+    by_token::TokenLastUseTimes, guard::PasswordGuessThrottle, logins::VerifiedLoginCache,
+    rate_limiter::RateLimiter, recent_logins::LoginTable,
 };
-use crate::DirectoryService;
+use crate::{Caller, DirectoryService};
 
 /// Result of a successful authentication.
 pub(crate) struct Authenticated {
@@ -71,6 +73,13 @@ pub struct Authenticator<'a> {
     state: &'a State,
 }
 
+impl Authenticator<'_> {
+    /// Whether the caller may begin another device login of the command line. Counts it if so.
+    pub(crate) fn try_admit_cli_device_login(self, caller: &Caller) -> bool {
+        self.state.try_admit(&self.state.cli_device_logins, caller)
+    }
+}
+
 impl DirectoryService {
     /// Returns the operations for authenticating callers by password or token.
     #[must_use]
@@ -89,7 +98,8 @@ pub(crate) struct State {
     logins: VerifiedLoginCache,
     token_uses: TokenLastUseTimes,
     login_table: Arc<Mutex<LoginTable>>,
-    reset_rate_limiter: PasswordResetRateLimiter,
+    password_resets: RateLimiter,
+    cli_device_logins: RateLimiter,
 }
 
 impl State {
@@ -104,7 +114,15 @@ impl State {
             logins: VerifiedLoginCache::new(entropy),
             token_uses: TokenLastUseTimes::default(),
             login_table: Arc::default(),
-            reset_rate_limiter: PasswordResetRateLimiter::default(),
+            password_resets: RateLimiter::new(20, Duration::from_hours(24)),
+            cli_device_logins: RateLimiter::new(30, Duration::from_mins(10)),
         }
+    }
+
+    /// Whether `limiter` allows another request of the caller. Shared IP addresses are exempt.
+    fn try_admit(&self, limiter: &RateLimiter, caller: &Caller) -> bool {
+        caller.source().is_none_or(|source| {
+            self.passwords.is_shared(source) || limiter.try_admit(source, Instant::now())
+        })
     }
 }

@@ -4,12 +4,7 @@
 //! The client that requests a password link is not authenticated, so the response reveals nothing.
 //! The link is sent only to the email address that the account has in the directory.
 
-use std::{collections::HashMap, time::Duration};
-
-use parking_lot::Mutex;
 use quorid_directory::{DirectoryObject, MAIL, ObjectSelector, ObjectView as _, Principal, Time};
-use quorid_runtime::source::SourceAddress;
-use tokio::time::Instant;
 use tracing::info;
 use zeroize::Zeroizing;
 
@@ -18,12 +13,6 @@ use crate::{Caller, Passwords, Recipient, ServiceError, TokenCreationRequest};
 
 /// Validity of a password link that was sent by email, in ms.
 const LIFETIME_MS: u64 = 60 * 60 * 1_000;
-/// Maximum number of password links that one client address may request within a day.
-const REQUESTS_PER_DAY_MAX: usize = 20;
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// Maximum number of client addresses whose requests for password links are remembered. When a
-/// further address sends a request, the address with the oldest last request is removed.
-const SOURCES_MAX: usize = 16_384;
 
 /// Password link that the server has to send by email.
 #[derive(Debug)]
@@ -39,30 +28,6 @@ pub struct PasswordResetLinkEmail {
     pub only_confirms: bool,
 }
 
-/// Times of recent requests for password links, by client address.
-#[derive(Debug, Default)]
-pub(crate) struct PasswordResetRateLimiter(Mutex<HashMap<SourceAddress, Vec<Instant>>>);
-
-impl PasswordResetRateLimiter {
-    /// Whether this client address may request another password link. Records the request if so.
-    fn try_admit(&self, source: SourceAddress, now: Instant) -> bool {
-        let mut requests = self.0.lock();
-        if requests.len() >= SOURCES_MAX && !requests.contains_key(&source) {
-            let oldest = requests.iter().min_by_key(|(_, times)| times.last());
-            if let Some(oldest) = oldest.map(|(source, _)| *source) {
-                requests.remove(&oldest);
-            }
-        }
-        let times = requests.entry(source).or_default();
-        times.retain(|time| now < *time + DAY);
-        let is_allowed = times.len() < REQUESTS_PER_DAY_MAX;
-        if is_allowed {
-            times.push(now);
-        }
-        is_allowed
-    }
-}
-
 impl Passwords<'_> {
     /// Creates a password link for the account with this username, email address or alias. Returns
     /// none if the account does not exist, has no email address, is disabled, expired or not valid
@@ -72,13 +37,9 @@ impl Passwords<'_> {
         caller: &Caller,
         name: &str,
     ) -> Result<Option<PasswordResetLinkEmail>, ServiceError> {
-        let rate_limiter = &self.state.reset_rate_limiter;
         // For client addresses that many users share, only the limit of password links for each
         // account applies.
-        if let Some(source) = caller.source()
-            && !self.state.passwords.is_shared(source)
-            && !rate_limiter.try_admit(source, Instant::now())
-        {
+        if !self.state.try_admit(&self.state.password_resets, caller) {
             info!(event = "link_not_mailed", address = %caller.address, "password reset link not \
                 sent: too many requests from {}", caller.address);
             return Ok(None);
@@ -124,30 +85,5 @@ impl Passwords<'_> {
             expires: now.after(LIFETIME_MS),
             only_confirms: self.service.sources().password_source(&account)?.is_some(),
         }))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn requests_for_links_are_limited_by_address_in_bounded_memory() {
-        let asked = PasswordResetRateLimiter::default();
-        let now = Instant::now();
-        let source =
-            |number: u32| SourceAddress::from_ip(std::net::Ipv4Addr::from_bits(number).into());
-        let first = (0..2 * REQUESTS_PER_DAY_MAX).filter(|_| asked.try_admit(source(1), now));
-        assert_eq!(first.count(), REQUESTS_PER_DAY_MAX);
-        assert!(asked.try_admit(source(2), now));
-        assert!(asked.try_admit(source(1), now + DAY));
-        // When the limit of remembered client addresses is reached, a new address is accepted and
-        // the oldest one is removed.
-        let many = 10..10 + u32::try_from(SOURCES_MAX).expect("few");
-        for number in many {
-            assert!(asked.try_admit(source(number), now + DAY), "{number}");
-        }
-        let remembered = asked.0.lock().len();
-        assert_eq!(remembered, SOURCES_MAX);
     }
 }
