@@ -23,7 +23,7 @@ use super::{
     Reply,
     authentication::confirmation,
     model::{message_form::MessageForm, subject::Subject},
-    not_found_page,
+    not_found_page, site,
     visit::Visit,
 };
 use crate::{
@@ -162,7 +162,7 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     let form = PageForm::new(Url::NewProvider, "Add the provider")
         .hidden("preset", preset.as_str())
         .field(name_field.required());
-    let form = form::finish(form, inputs, visit);
+    let form = form::finish(form, inputs, visit, "");
     let name = if name.is_empty() { "NAME" } else { name };
     let registration = PageSection::new("At the provider")
         .lead(format!(
@@ -190,16 +190,19 @@ async fn save(
         Ok(caller) => visit.client_as(caller),
         Err(error) => return Ok(page.service_error(&error).into()),
     };
-    let saved = match request {
-        Ok(request) => Box::pin(client.call(request)).await.map_err(Into::into),
-        Err(error) => Err(error),
+    let request = match request {
+        Ok(request) => request,
+        Err(error) => return Ok(page.plan_error(&error)?.into()),
     };
-    Ok(match saved {
+    Ok(match Box::pin(client.call(request)).await {
         Ok(provider) => {
             let name = provider.settings.unwrap_or_default().name;
             Reply::To(Url::Provider(&name).done("saved"))
         }
-        Err(error) => page.plan_error(&error)?.into(),
+        Err(error) => {
+            let (status, text) = site::call_failure(error)?;
+            page.error(status, text).into()
+        }
     })
 }
 
@@ -224,9 +227,11 @@ pub(super) async fn show(visit: &Visit, name: &str) -> Result<Reply, Error> {
             let provider = request.provider.get_or_insert_default();
             provider.settings.get_or_insert_default().name = status.id.to_string();
             request.update_mask = Some(mask);
+            request.etag = visit.form.get(site::VERSION).to_owned();
             request
         });
-    let form = form::finish(PageForm::new(Url::Provider(name), "Save"), inputs, visit);
+    let form = PageForm::new(Url::Provider(name), "Save");
+    let form = form::finish(form, inputs, visit, &status.version.etag());
     let page = page(visit, &status, form);
     let result = match action {
         Ok(Action::Save) => return Ok(save(visit, request, page).await?),

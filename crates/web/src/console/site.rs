@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Hidden form field with the etag of the settings that the admin saw.
-const VERSION: &str = "version";
+pub(super) const VERSION: &str = "version";
 
 /// Returns a page that asks to set up single sign-on first, if it is off. Secrets in these settings
 /// are encrypted with its cluster secret.
@@ -42,7 +42,7 @@ fn explain_secret(input: &mut HtmlFormField, is_stored: bool) {
 
 /// Appends the etag and the confirmation to a form. A form that is shown again keeps its etag,
 /// because it also keeps its values.
-fn finish(form: PageForm, visit: &Visit, etag: &str) -> PageForm {
+pub(super) fn finish(form: PageForm, visit: &Visit, etag: &str) -> PageForm {
     let mut confirmation = confirmation::field(visit);
     if let Some(field) = &mut confirmation {
         field.legend("Confirmation");
@@ -65,12 +65,19 @@ async fn save(
     };
     match Box::pin(client.call(request)).await {
         Ok(_) => Ok(Ok(())),
-        Err(quorid_api::Error::Rejected(why)) if why.reason == Reason::EtagMismatch => {
-            let text = Language::ENGLISH.text("problem-conflict");
-            Ok(Err((StatusCode::CONFLICT, text.to_owned())))
-        }
-        Err(error) => problem::plan_failure(&error.into()).map(Err),
+        Err(error) => call_failure(error).map(Err),
     }
+}
+
+/// Returns the status and the text for a failed call. Fails if the visitor's session has ended.
+pub(super) fn call_failure(error: quorid_api::Error) -> Result<(StatusCode, String), ServiceError> {
+    if let quorid_api::Error::Rejected(why) = &error
+        && why.reason == Reason::EtagMismatch
+    {
+        let text = Language::ENGLISH.text("problem-conflict");
+        return Ok((StatusCode::CONFLICT, text.to_owned()));
+    }
+    problem::plan_failure(&error.into())
 }
 
 /// Returns the status and the text for a failed change. Fails if the visitor's session has ended.

@@ -5,7 +5,7 @@ use quorid_service::providers::{Preset, Quirk, Settings};
 
 use super::Action;
 use crate::{
-    console::{authentication::confirmation, model::message_form::MessageForm, visit::Visit},
+    console::{model::message_form::MessageForm, site, visit::Visit},
     html::{
         forms::ACTION,
         page::{FormInputType, PageForm},
@@ -96,13 +96,11 @@ pub(super) fn adjust(inputs: &mut MessageForm, preset: Preset) {
         .input(FormInputType::Checkboxes(quirks.into()));
 }
 
-/// Appends the inputs to `form`, followed by the confirmation.
-pub(super) fn finish(form: PageForm, inputs: MessageForm, visit: &Visit) -> PageForm {
-    let mut confirmation = confirmation::field(visit);
-    if let Some(field) = &mut confirmation {
-        field.legend("Confirmation");
-    }
-    form.hidden(ACTION, Action::Save)
-        .fields(inputs.into_fields())
-        .field(confirmation)
+/// Appends the inputs to `form`, followed by the etag and the confirmation. A new provider has an
+/// empty etag.
+pub(super) fn finish(form: PageForm, inputs: MessageForm, visit: &Visit, etag: &str) -> PageForm {
+    let form = form
+        .hidden(ACTION, Action::Save)
+        .fields(inputs.into_fields());
+    site::finish(form, visit, etag)
 }

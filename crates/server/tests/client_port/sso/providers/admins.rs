@@ -204,6 +204,12 @@ async fn an_admin_adds_tests_and_removes_a_provider_in_the_console() {
         200,
         "was saved",
     );
+    // A form that was opened before these changes does not overwrite them.
+    assert_page(
+        browser.press(&page, "Save", &ticked).await,
+        409,
+        "somebody else has saved changes",
+    );
     assert!(site.values("acme", "provider_trusted_amr").await.is_empty());
     assert_page(
         browser.press(&page, "Test", &[]).await,
