@@ -3,7 +3,13 @@
 //! The issuer URL points to a small load balancer, which forwards each connection to a server that
 //! accepts it. Logins therefore keep working after a server is killed.
 
-use std::{collections::HashMap, io, net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    io,
+    net::{Ipv4Addr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
@@ -18,7 +24,7 @@ use serde_json::Value as Json;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
-    time::timeout,
+    time::{sleep, timeout},
 };
 use tokio_rustls::TlsConnector;
 
@@ -31,6 +37,8 @@ use crate::{
 const CLIENT_ID: &str = "demo-app";
 /// Time-out for the demo's load balancer to connect to one server, before it tries the next server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause after a failed `accept`, which usually means that no file descriptor is free.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 const COOKIE: &str = "demo-app";
 /// Cookie with the OAuth `state` of the login that the browser started.
 const STATE_COOKIE: &str = "demo-app-state";
@@ -128,7 +136,8 @@ impl DemoApp {
     }
 
     async fn serve(self: Arc<Self>, listener: TcpListener) {
-        while let Ok((stream, _)) = listener.accept().await {
+        loop {
+            let stream = next_connection(|| listener.accept()).await;
             let app = Arc::clone(&self);
             tokio::spawn(async move {
                 let answer = service_fn(|request| app.answer(request));
@@ -248,7 +257,8 @@ fn cookies<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator<Item = &'
 
 /// Acts as a load balancer: forwards each browser connection to the first server that accepts it.
 async fn forward(listener: TcpListener, servers: Vec<String>) {
-    while let Ok((mut browser, _)) = listener.accept().await {
+    loop {
+        let mut browser = next_connection(|| listener.accept()).await;
         let servers = servers.clone();
         tokio::spawn(async move {
             for server in servers {
@@ -262,6 +272,19 @@ async fn forward(listener: TcpListener, servers: Vec<String>) {
                 }
             }
         });
+    }
+}
+
+/// Calls `accept` until it returns a connection, so that an error does not close the port.
+pub(super) async fn next_connection<S, F>(mut accept: impl FnMut() -> F) -> S
+where
+    F: Future<Output = io::Result<(S, SocketAddr)>>,
+{
+    loop {
+        if let Ok((stream, _)) = accept().await {
+            return stream;
+        }
+        sleep(ACCEPT_PAUSE).await;
     }
 }
 
@@ -320,7 +343,20 @@ fn response(
 
 #[cfg(test)]
 mod tests {
+    use std::future::ready;
+
     use super::*;
+
+    #[tokio::test]
+    async fn a_port_accepts_connections_after_an_error() {
+        let mut results = [
+            Err(io::Error::other("too many open files")),
+            Ok(("connection", SocketAddr::from((Ipv4Addr::LOCALHOST, 1)))),
+        ]
+        .into_iter();
+        let accept = || ready(results.next().unwrap());
+        assert_eq!(next_connection(accept).await, "connection");
+    }
 
     #[test]
     fn a_callback_needs_the_state_of_its_browser() {

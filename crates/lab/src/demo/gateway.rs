@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 
-use super::app::tls_connector;
+use super::app::{next_connection, tls_connector};
 use crate::{error::LabResult, testbed::Testbed};
 
 /// Prefix of the server's cookies. Clients accept it only with the attribute `Secure`.
@@ -65,7 +65,8 @@ struct Gateway {
 
 impl Gateway {
     async fn serve(self: Arc<Self>, listener: TcpListener) {
-        while let Ok((stream, _)) = listener.accept().await {
+        loop {
+            let stream = next_connection(|| listener.accept()).await;
             let gateway = Arc::clone(&self);
             tokio::spawn(async move {
                 let answer = service_fn(|request| gateway.answer(request));
