@@ -94,6 +94,8 @@ impl Frontend {
                 self.service.sso().availability(),
                 Ok(SsoAvailability::SecretMissing)
             ),
+            has_insecure_url: url.as_ref().is_some_and(OidcIssuerUrl::is_plain_http)
+                && self.test_server_url().is_none(),
             host: url.map(|url| url.host().to_owned()),
             dns,
             servers,

@@ -75,6 +75,8 @@ pub(super) struct Facts {
     pub(super) lacks_secret: bool,
     /// Host name of the public URL.
     pub(super) host: Option<String>,
+    /// Whether the public URL is plain HTTP although this is not a test server.
+    pub(super) has_insecure_url: bool,
     /// IP addresses that the host name resolves to.
     pub(super) dns: Vec<IpAddr>,
     pub(super) servers: Vec<Server>,
@@ -283,6 +285,13 @@ fn public_url(facts: &Facts) -> Finding {
     let Some(host) = &facts.host else {
         return sso_unavailable(facts);
     };
+    if facts.has_insecure_url {
+        return warning(
+            "the public URL is plain HTTP, so this data may come from a test server, whose \
+             password hashes are weak",
+            "quorid sso init URL --replace; reset the passwords from the test server",
+        );
+    }
     for (name, reported) in facts.certificates() {
         if !reported.port_error.is_empty() {
             return failure(

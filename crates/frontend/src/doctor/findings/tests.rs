@@ -73,7 +73,13 @@ fn each_fault_is_found_by_its_own_check_with_a_fix() {
         Backups, CaRecovery, Certificates, Clocks, Disks, Email, Failover, PublicUrl, Quorum,
     };
     type Fault = fn(&mut Facts);
-    let cases: [(Fault, Topic, Status, &str); 19] = [
+    let cases: [(Fault, Topic, Status, &str); 20] = [
+        (
+            |facts| facts.has_insecure_url = true,
+            PublicUrl,
+            Warning,
+            "plain HTTP",
+        ),
         (
             |facts| facts.unrevoked_replacements = vec!["s2".to_owned()],
             Certificates,
