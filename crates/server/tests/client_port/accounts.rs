@@ -95,7 +95,11 @@ async fn a_retry_with_groups_succeeds_after_a_new_membership() {
     let retried = users.update_user(update.clone()).await.expect("a retry");
     assert_eq!(retried.get_ref().etag, first.get_ref().etag);
     update.request_id = request_id();
-    let rejected = users.update_user(update).await.expect_err("old groups");
+    let rejected = users
+        .update_user(update)
+        .await
+        .map(drop)
+        .expect_err("old groups");
     assert_eq!(rejected.code(), Code::InvalidArgument);
 }
 
