@@ -14,6 +14,7 @@ use clap::{
 };
 use data_encoding::BASE64;
 use prost_types::FieldMask;
+use quorid_admin::Files as _;
 use quorid_admin::json::{
     self, ApiMessage,
     shape::{Count, Field, Object, Shape},
@@ -23,7 +24,7 @@ use serde_json::{Map, Value};
 
 use super::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    files::read_file,
+    files::LocalFiles,
     options::SHARED_HEADINGS,
     password,
 };
@@ -202,7 +203,9 @@ fn text(field: &Field, given: &OsStr) -> CommandResult<String> {
         }
         Source::File => {
             let action = format!("cannot read `{}`", path.display());
-            let text = read_file(path).or_failure(CommandFailure::input, &action)?;
+            let text = LocalFiles
+                .read(path)
+                .or_failure(CommandFailure::input, &action)?;
             // An empty text would clear the field, which a truncated file must not do.
             if text.trim().is_empty() {
                 return Err(CommandFailure::input(format!(
