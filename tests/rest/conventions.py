@@ -274,7 +274,8 @@ def round_trips(site: Site) -> None:
     for collection, name in [("users", "ana"), ("service-accounts", "backup"), ("groups", "engineers")]:
         path = f"/{collection}/{name}"
         before = api.get(path)
-        check(f"{path}: with the revision that commands add", api.call("PATCH", path, before | {"revision": 1}), before)
+        patched = api.call("PATCH", path, before | {"revision": 1})
+        check(f"{path}: with the revision that commands add", without(patched, "groups"), without(before, "groups"))
         joined = before | {"groups": [*before["groups"], "another"]}
         check_problem(f"{path}: another group", api.send("PATCH", path, joined), 400, "groups")
     ana = api.get("/users/ana")

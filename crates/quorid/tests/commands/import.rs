@@ -267,7 +267,7 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
         taken.as_str(),
         "line 6 (eve): VALUE_TAKEN: email `Cleo@example.org` would belong to the account on line 4",
         "line 7 (f y): INVALID_LOGIN_NAME",
-        "line 8 (gil): VALUE_LEFT_OUT: mail",
+        "line 8 (gil): VALUE_LEFT_OUT: email",
         "line 9 (hal): VALUE_TAKEN: posix number `65537` already belongs to group",
         "line 10 (Ian+M): SCHEMA_VIOLATION",
         "line 13 (ivy): ACCOUNT_NOT_FOUND",

@@ -172,7 +172,7 @@ const CASES: [Case; 13] = [
 async fn start() -> CliTestCluster {
     let site = CliTestCluster::start().await;
     site.set_up_sso();
-    site.write_file("client_secret", "s3cret");
+    site.write_file("secret", "s3cret");
     site.succeed(&["user", "create", "olga", &format!("--password={PASSWORD}")]);
     for line in [
         "user modify olga --set mail=olga@example.org",
@@ -626,7 +626,7 @@ async fn options_and_files_make_the_same_app_from_saml_metadata() {
     let mut add = words("app create crm --subject mail --everybody --metadata");
     add.push(&metadata);
     let expected = app_from(&add);
-    assert_eq!(expected["saml_strict"][0], "true");
+    assert_eq!(expected["saml_strict"], true);
     assert_eq!(app_from(&["app", "apply", &file]), expected);
     assert_eq!(app_from(&["apply", &file]), expected);
     assert_eq!(app_from(&["apply", &whole]), expected);

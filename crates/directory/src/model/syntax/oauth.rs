@@ -397,7 +397,7 @@ mod tests {
             (Claim, "sub=mail", Err("not reserved")),
             (Claim, "Email=phone", Err("not reserved")),
             (Subject, "mail", Ok("mail")),
-            (Subject, "phone", Err("login_name")),
+            (Subject, "phone", Err("username")),
             (ClientId, "CloudDesktop", Ok("CloudDesktop")),
             (ClientId, "a b", Err("position 2")),
             (PublicKey, &pem, Ok(key.as_str())),

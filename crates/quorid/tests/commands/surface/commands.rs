@@ -29,6 +29,9 @@ const WITHOUT_JSON: [&str; 4] = ["completions", "health", "man-pages", "serve"];
 /// Commands that need an ACME CA. They print the JSON of `acme show`, by the same function.
 const LIKE_ACME_SHOW: [&str; 2] = ["acme renew", "acme set"];
 
+/// Commands that need a public URL. `make rest-tokens-test` runs them.
+const IN_LOGIN_TEST: [&str; 4] = ["api", "login", "logout", "whoami"];
+
 /// Commands that need a bucket or Kubernetes. `make platform-test` checks their JSON, if they print
 /// any.
 const IN_PLATFORM_TEST: [&str; 5] = [
@@ -103,7 +106,7 @@ async fn every_command_has_recorded_json_that_stays() {
         assert!(golden[item]["output"][0].is_object(), "{item}");
         missing.remove(&format!("quorid {command}"));
     }
-    for command in LIKE_ACME_SHOW.into_iter().chain(IN_PLATFORM_TEST) {
+    for command in [&LIKE_ACME_SHOW[..], &IN_LOGIN_TEST, &IN_PLATFORM_TEST].concat() {
         missing.remove(&format!("quorid {command}"));
     }
     assert_eq!(

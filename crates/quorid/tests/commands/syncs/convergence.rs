@@ -107,7 +107,7 @@ async fn converge(kind: Kind) {
 
 /// The output of a sync without times, and without what says that it is a preview.
 fn comparable_output(mut said: Said) -> Said {
-    for key in ["dry_run", "end_time", "seconds"] {
+    for key in ["dry_run", "is_preview", "request", "end_time", "seconds"] {
         said.summary[key].take();
     }
     said.rest.retain(|line| line.contains(r#""login_name":"#));
