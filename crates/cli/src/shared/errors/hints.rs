@@ -113,7 +113,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::GroupNotFound => "quorid group list, to see all groups",
         Reason::UnknownAttribute | Reason::AttributeExists => "quorid schema list",
         _ if rejected.code == quorid_api::Code::Unimplemented => {
-            "upgrade all servers to this version, then run: quorid cluster raise-level"
+            "upgrade all servers first, or use the version of quorid that they run"
         }
         _ => return None,
     };

@@ -86,6 +86,13 @@ fn exit_codes_are_the_documented_numbers() {
     assert_eq!(codes.map(|exit| exit as u8), [1, 2, 3, 4, 5, 6, 7, 8]);
 }
 
+#[test]
+fn an_unknown_method_suggests_an_upgrade_but_no_irreversible_raise() {
+    let text = rejected(Code::Unimplemented, "").to_text();
+    assert!(text.contains("upgrade all servers first"), "{text}");
+    assert!(!text.contains("raise-level"), "{text}");
+}
+
 fn silence(obstacle: Obstacle, outcome_unknown: bool) -> Error {
     let tries = ["one:1", "two:2"].map(|server| FailedTry {
         server: server.to_owned(),
