@@ -54,6 +54,7 @@ impl Call<'_> {
         let found = self.get_resource(KIND, &request.name, request.read).await?;
         Ok(found.map(|found| ServiceAccount {
             groups: found.groups,
+            last_login_day: found.last_login.map(timestamp),
             ..message(&found.shown)
         }))
     }

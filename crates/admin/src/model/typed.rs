@@ -42,6 +42,7 @@ pub fn service_account(account: Account, schema: &Schema) -> ServiceAccount {
         has_password: account.has_password,
         attributes: Some(attributes(account.attributes, schema)),
         groups: account.groups,
+        last_login_day: account.last_login_day,
         create_time: account.create_time,
         update_time: account.update_time,
         etag: account.etag,
