@@ -54,7 +54,7 @@ def main() -> None:
     parser.add_argument("--keep", action="store_true", help="leave the unpacked directories there")
     arguments = parser.parse_args()
     program = arguments.program.resolve()
-    for needed in (program, "cc", "openssl"):
+    for needed in (program, "cc", "curl", "openssl"):
         if not shutil.which(needed):
             parser.error(f"there is no program {needed}")
     if arguments.record and (DATA / f"{arguments.record}.json").exists():

@@ -57,6 +57,12 @@ def raised_from_5(recorded: Json) -> Json:
     return recorded | {"output": [*recorded["output"], level_record(5)]}
 
 
+def enabled(recorded: Json) -> Json:
+    [account] = recorded["output"]
+    attributes = without("disabled")(account["attributes"])
+    return recorded | {"output": [account | {"attributes": attributes, "disabled": False}]}
+
+
 def receipt(recorded: Json) -> Json:
     return {app: ["confirmed" if confirmed else "open", *tick] for app, (confirmed, *tick) in recorded.items()}
 
@@ -100,6 +106,12 @@ DIFFERENCES = [
         "(logins|governance|recovery)-.*/(.*: )?settings",
         without("confirmations"),
     ),
+    Difference(
+        "`mfa require` does not repeat its arguments. `changed` shows that the requirement is stored.",
+        "logins-0.2.0/requirements",
+        lambda recorded: recorded | {"output": [without("dry_run", "required")(*recorded["output"])]},
+    ),
+    Difference("`disabled` is a field of an account, not an attribute.", "directory-0.1.0/service enable", enabled),
     Difference(ONE_STATUS, "integrations-.*/(.*: )?receipt for eve", replaced("wiki", by="confirmed")),
     Difference(ONE_STATUS, "governance-.*/(.*: )?receipt of eve", receipt),
     Difference(ONE_STATUS, "governance-.*/(.*: )?by_hand of eve", manual_steps),

@@ -1,6 +1,5 @@
 """Items of the archives `governance-*`: access reports, delegated groups, lifecycle, DPoP, email and backups."""
 
-import json
 import shutil
 from functools import partial
 
@@ -90,7 +89,7 @@ class Site(Items):
     def contents(self) -> None:
         """The directory before anything is changed."""
         self.note("level", self.cluster.level)
-        self.note("accounts", lambda: {account["login_name"]: account for account in self.json("get all")})
+        self.note("accounts", self.cluster.accounts)
         self.note("schema", lambda: {row["name"]: row["number"] for row in self.json("schema list")})
         self.note("changes", audit_log, self.json("changes"), "revision", "time", "done", "id", "display_name", "actor")
         self.note("recent logins", lambda: self.json("logins dora")[0]["logins"])
@@ -195,8 +194,8 @@ class Site(Items):
         return sorted(rows, key=lambda row: (row["account"]["login_name"], row.get("revision")))
 
     def receipt(self, part: str) -> Json:
-        rows = json.loads(self.cluster.attempt("provisioning", "status", "eve").stdout)[part]
-        return {row["app"]: [task_status(row), row["ticked_by"], row["tick_time"]] for row in rows}
+        _, [offboarding] = self.cluster.outcome("provisioning", "status", "eve")
+        return {row["app"]: [task_status(row), row["ticked_by"], row["tick_time"]] for row in offboarding[part]}
 
     def requests(self, user: str) -> Json:
         return self.json("group requests", user)[0]["requests"]

@@ -122,7 +122,7 @@ def contents(cluster: StoredCluster) -> None:
     note = cluster.note
     status = cluster.json("cluster", "status")[0]
     note("cluster", lambda: {key: status.get(key) for key in ("cluster_id", "level")})
-    accounts = {account["login_name"]: account for account in cluster.json("get", "all")}
+    accounts = cluster.accounts()
     crowd = [accounts.pop(name) for name in list(accounts) if re.fullmatch(r"m\d{4}", name)]
     note("crowd", digest, crowd, "id", "login_name", "attributes", "create_time", "etag")
     cluster.items["accounts"] = accounts
@@ -163,7 +163,9 @@ def indexes(cluster: StoredCluster, at: str) -> None:
     addresses = ("mail=m*", "mail=m7919@example.org", "mail=ismail@xn--bcher-kva.example")
     for condition in ("login_name=m*", "icon=owl", *addresses):
         found = cluster.json("get", "users", "--where", condition, *here)
-        cluster.items[f"{at}where {condition}"] = digest(found, "id", "login_name")
+        # The released program printed no IDs here, so the recorded digests have null for them.
+        names = [{"login_name": user["login_name"]} for user in found]
+        cluster.items[f"{at}where {condition}"] = digest(names, "id", "login_name")
     # While their rows were deferred, number 100 was renamed, 101 was deleted, and 102 got another address.
     for name in (crowd_name(100), crowd_name(101), crowd_name(CROWD - 1), "renamed", "ismail", "jo.lima"):
         lines = cluster.attempt("lookup", name, *here).stdout.splitlines()
@@ -372,8 +374,8 @@ def note_settled(cluster: StoredCluster, name: str, read: Callable[..., Json], *
 
 def deprovisioning(cluster: StoredCluster) -> dict[str, str]:
     """The status of the leaver eve at each SCIM target."""
-    rows = json.loads(cluster.attempt("provisioning", "status", "eve").stdout)["receipt"]
-    return {row["app"]: task_status(row) for row in rows if row["protocol"] == "scim"}
+    _, [offboarding] = cluster.outcome("provisioning", "status", "eve")
+    return {row["app"]: task_status(row) for row in offboarding["receipt"] if row["protocol"] == "scim"}
 
 
 def task_status(row: Json) -> str:

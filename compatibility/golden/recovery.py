@@ -163,7 +163,7 @@ class Site(Items):
     def contents(self) -> None:
         """The directory before anything is changed."""
         self.note("level", self.cluster.level)
-        self.note("accounts", lambda: {account["login_name"]: account for account in self.json("get all")})
+        self.note("accounts", self.cluster.accounts)
         self.note("schema", lambda: {row["name"]: row["number"] for row in self.json("schema list")})
         self.note("changes", audit_log, self.json("changes"), "revision", "time", "done", "id", "display_name", "actor")
         apps = [f"app show {name}" for name in ("shop", "crm", "hrm")]
@@ -278,9 +278,8 @@ class Site(Items):
         return {source["name"]: source for source in self.json("source list")}
 
     def status(self, arguments: str) -> Json:
-        done = self.cluster.attempt("provisioning", "status", *arguments.split())
-        rows = json.loads(done.stdout)["receipt"]
-        return [done.returncode, [[row["app"], task_status(row)] for row in rows]]
+        exit_code, [offboarding] = self.cluster.outcome("provisioning", "status", *arguments.split())
+        return [exit_code, [[row["app"], task_status(row)] for row in offboarding["receipt"]]]
 
     def doctor(self, *ids: str) -> dict[str, str]:
         checks = json.loads(self.cluster.attempt("doctor").stdout)["checks"]

@@ -9,11 +9,12 @@ import signal
 import ssl
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from answers import CREATED, EVERY_KEY, NO_KEY, Json, parsed, without_run_values
-from apps import as_released
+from grpc_reads import GrpcReads
+from translation import as_recorded
 
 from testkit import Process, Processes, free_port, wait_for
 from testkit.browser import BrowserError
@@ -60,6 +61,8 @@ class StoredCluster(Servers):
         self.kept: dict[str, Json] = json.loads(kept.read_text()) if kept.exists() else {}
         self.running: dict[str, Process] = {}
         self._shift_s = 0
+        # Releases up to 0.5 have no `quorid api`, and print the recorded form themselves.
+        self._prints_api_objects = self.attempt("api", "--help").returncode == 0
 
     @property
     def names(self) -> list[str]:
@@ -90,7 +93,7 @@ class StoredCluster(Servers):
         """
         assert name not in self.items, f"two items are named {name}"
         done = self.attempt(*command)
-        output = [as_released(line) for line in parsed(done.stdout, command)]
+        output = self._completed(self._translated(done.stdout, command), command)
         answer: dict[str, Json] = {"exit": done.returncode, "output": without_run_values(output, run_keys)}
         errors = [json.loads(line) for line in done.stderr.splitlines() if line.startswith("{")]
         # Lines about rejected groups had no reason in version 0.1.0.
@@ -119,7 +122,16 @@ class StoredCluster(Servers):
 
     def json(self, *command: str) -> list[Json]:
         """The output of a command that succeeds."""
-        return parsed(self.run(*command), command)
+        return self._translated(self.run(*command), command)
+
+    def outcome(self, *command: str) -> tuple[int, list[Json]]:
+        """The exit code and output of a command that may fail."""
+        done = self.attempt(*command)
+        return done.returncode, self._translated(done.stdout, command)
+
+    def accounts(self) -> dict[str, Json]:
+        """All accounts with their actors, by username."""
+        return {account["login_name"]: account for account in self._completed(self.json("get", "all"), ())}
 
     def first_line(self, *command: str) -> Json:
         """The first line of a command that runs until it is stopped."""
@@ -224,6 +236,16 @@ class StoredCluster(Servers):
         context = ssl.create_default_context(cafile=self.directory / (ca or self.authority))
         context.verify_flags |= NO_CHECK_TIME
         return context
+
+    def _translated(self, output: str, command: Sequence[str]) -> list[Json]:
+        lines = parsed(output, command)
+        return [as_recorded(command, line) for line in lines] if self._prints_api_objects else lines
+
+    def _completed(self, lines: list[Json], command: Sequence[str]) -> list[Json]:
+        if not self._prints_api_objects:
+            return lines
+        ports = [self.port(name) for name in self.names if name in self.running]
+        return GrpcReads(ports, self.environment, command).complete(lines)
 
     def _spawn(self, *command: str) -> subprocess.Popen[str]:
         return subprocess.Popen(
