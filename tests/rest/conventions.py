@@ -214,9 +214,7 @@ def patches(site: Site) -> None:
             found, wanted = api.get(path), before | {field: expected}
             if field == "paused" and expected:
                 wanted["status"] = "paused"
-            check(
-                f"{path}: {field} = {sent}", without(found, "lag", *VERSIONS), without(wanted, "lag", *VERSIONS)
-            )
+            check(f"{path}: {field} = {sent}", without(found, "lag", *VERSIONS), without(wanted, "lag", *VERSIONS))
 
     emails = ["cy@corp.test", "c@corp.test"]
     for name in ("mail", "email"):
