@@ -56,10 +56,13 @@ def check_grpc(cluster: Cluster, ca: AcmeCa) -> None:
         for more in ({"QUORID_TOKEN": token}, {"QUORID_TOKEN": "wrong"}, {})
     ]
     expect("gRPC on port 443 needs valid credentials", codes, [0, 4, 4])
-    command = [str(cluster.admin.program), "backup", "--unencrypted", "-"]
-    backup = subprocess.run(command, env=bare | {"QUORID_TOKEN": token}, capture_output=True, check=False)
-    found = (backup.returncode, backup.stdout, b"client port" in backup.stderr)
-    expect("port 443 serves no backup", found, (4, b"", True))
+    # `quorid backup` connects to the client ports, so the call is made directly.
+    command = ["curl", "--silent", "--include", "--http2", "--noproxy", "*", "--cacert", str(ca.root)]
+    command += ["--header", "content-type: application/grpc", "--oauth2-bearer", token, "--data-binary", "@-"]
+    command += [f"https://{DOMAIN}/quorid.v1.Cluster/Backup"]
+    response = subprocess.run(command, input=bytes(5), capture_output=True, check=True).stdout
+    found = (b"grpc-status: 7" in response, b"client%20port" in response)
+    expect("port 443 serves no backup", found, (True, True))
 
 
 def terms() -> None:
