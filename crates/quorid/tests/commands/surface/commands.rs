@@ -23,6 +23,15 @@ use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
+/// Strings that are `null` until a background job sets them. They are recorded as strings.
+const SET_IN_BACKGROUND: [&str; 5] = [
+    "compare_time",
+    "lag",
+    "last_error",
+    "last_error_time",
+    "last_success_time",
+];
+
 /// Commands that have no option `--output`.
 const WITHOUT_JSON: [&str; 4] = ["completions", "health", "man-pages", "serve"];
 
@@ -484,7 +493,13 @@ impl Recorder {
             .rfind(|name| typed.starts_with(&format!("{name} ")));
         let mut objects = run(&self.directory, line);
         for object in &objects {
-            self.facts.add(name.expect("a command"), object);
+            let mut object = object.clone();
+            for key in SET_IN_BACKGROUND {
+                if let Some(value) = object.get_mut(key).filter(|value| value.is_null()) {
+                    *value = "".into();
+                }
+            }
+            self.facts.add(name.expect("a command"), &object);
         }
         objects.remove(0)
     }
