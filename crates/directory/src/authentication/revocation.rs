@@ -6,7 +6,15 @@
 
 use std::fmt;
 
-use crate::model::{CommonName, Time};
+use crate::{
+    engine::{
+        event::StateChangeEvent,
+        execute::{OperationExecution, RuleResult},
+        view::StateView,
+    },
+    history::recorded::DirectoryWideChange,
+    model::{CommonName, Time},
+};
 
 /// The server or admin to which a certificate of the cluster was issued.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -68,4 +76,18 @@ pub struct HolderRevocation {
     pub holder: HolderName,
     /// Issue time up to which certificates of the holder are revoked.
     pub issued_until: Time,
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Revokes the certificates of a holder that were issued up to the given time. A time earlier
+    /// than the stored one changes nothing.
+    pub(crate) fn revoke(self, revocation: &HolderRevocation) -> RuleResult<V> {
+        let before = self.view.revoked_until(&revocation.holder)?;
+        if before >= Some(revocation.issued_until) {
+            return Ok(self.no_change());
+        }
+        let change = DirectoryWideChange::Revoked(revocation.clone());
+        let event = StateChangeEvent::Revoked(revocation.clone());
+        Ok(self.directory_result(Some(change), vec![event]))
+    }
 }

@@ -22,12 +22,10 @@ use crate::{
     authentication::{
         factor::has_second_factor,
         remedies::Remedy,
-        revocation::HolderRevocation,
-        token::{AccountToken, TokenId, TokenPurpose, end_tokens, find_tokens, revokes_itself},
+        token::{AccountToken, TokenPurpose, end_tokens, find_tokens, revokes_itself},
     },
     engine::{
         command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal},
-        deadline::{DueTask, upgrade_tokens},
         event::{ObjectChangeKind, StateChangeEvent},
         level::FeatureLevel,
         planted::{PlantedBug, is_planted},
@@ -49,26 +47,22 @@ use crate::{
         deleted::{
             Ownership, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
         },
-        recorded::{DirectoryRecord, DirectoryWideChange, HistoryRecord, SettingDiff},
+        recorded::{DirectoryRecord, DirectoryWideChange, HistoryRecord},
         retention::Retention,
     },
     model::{
         ChangeMetadata, Revision, StoredHash, Time,
-        definition::Definition,
         edit::AttributeEdit,
         id::ObjectId,
         numbers::{advance_counter, next_number},
         object::{DirectoryObject, ObjectKind, SchemaViolation, time_value},
         reference::resolve,
-        schema::{
-            AttributeLabel, AttributeNumber, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER, Schema,
-        },
+        schema::{AttributeNumber, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER, Schema},
         spelling::{respell_removals, stored_spellings},
         value::AttributeValue,
     },
     permissions::{Action, check_permissions, vouched_after},
     providers,
-    site::settings::{DirectorySetting, SettingChange},
     sources::{check_local_password, hash_for_link},
 };
 
@@ -454,119 +448,6 @@ impl<V: StateView> OperationExecution<'_, V> {
             record.last_members = Some(removals.collect());
         }
         Ok(Execution::object(object, record, events))
-    }
-
-    fn configure(self, changes: &[SettingChange]) -> RuleResult<V> {
-        // One record for each setting: if a setting is changed twice, the last change counts.
-        let mut records: BTreeMap<DirectorySetting, SettingDiff> = BTreeMap::new();
-        for change in changes {
-            let setting = change.setting();
-            let mut default = setting.default_at(self.view.level()?);
-            // Without single sign-on, this setting's default has no effect. Reports on past access
-            // read these records, so they must have the value that was in effect.
-            if setting == DirectorySetting::RolesNeedSecondFactor && !self.view.has_sso()? {
-                default = 0;
-            }
-            let before = self.view.stored_setting(setting)?.unwrap_or(default);
-            let after = change.value().unwrap_or(default);
-            let record = SettingDiff {
-                setting,
-                before,
-                after,
-            };
-            records.insert(setting, record);
-        }
-        let mut records: Vec<_> = records.into_values().collect();
-        records.retain(|record| record.before != record.after);
-        let change = (!records.is_empty()).then_some(DirectoryWideChange::Settings(records));
-        let events = changes
-            .iter()
-            .map(|change| StateChangeEvent::SettingChanged(*change));
-        Ok(self.directory_result(change, events.collect()))
-    }
-
-    /// Adds a custom attribute to the schema. No object has a value for it yet.
-    fn define(self, definition: &Definition) -> RuleResult<V> {
-        let schema = self.view.schema();
-        // Below `YIELDED_NAMES`, the names of built-in attributes are reserved, because servers of
-        // older versions reject those that they know. A `row` is an attribute of the schema.
-        let level = self.view.level()?;
-        let builtin = schema.by_builtin_name(definition.name());
-        let reserved_builtin =
-            builtin.filter(|row| row.level <= level && level < FeatureLevel::YIELDED_NAMES);
-        if let Some(row) = schema.name_holder(definition.name()).or(reserved_builtin) {
-            let attribute = schema.name(row.number);
-            return reject(Rejection::AttributeExists { attribute });
-        }
-        check_limit(
-            DirectoryLimit::SiteAttributes,
-            schema.custom_attributes().len() + 1,
-        )?;
-        let row = definition.clone().numbered(schema.next_custom_number());
-        let change = DirectoryWideChange::AttributeDefined(AttributeLabel {
-            number: row.number,
-            name: row.name.clone(),
-        });
-        let events = vec![StateChangeEvent::AttributeDefined(row)];
-        Ok(self.directory_result(Some(change), events))
-    }
-
-    /// Revokes the certificates of a holder that were issued up to the given time. A time earlier
-    /// than the stored one changes nothing.
-    fn revoke(self, revocation: &HolderRevocation) -> RuleResult<V> {
-        let before = self.view.revoked_until(&revocation.holder)?;
-        if before >= Some(revocation.issued_until) {
-            return Ok(self.no_change());
-        }
-        let change = DirectoryWideChange::Revoked(revocation.clone());
-        let event = StateChangeEvent::Revoked(revocation.clone());
-        Ok(self.directory_result(Some(change), vec![event]))
-    }
-
-    /// Raises the feature level of the directory. The leader has already checked that all servers
-    /// support the new level; the state does not contain the levels of the servers.
-    fn raise_level(self, to: FeatureLevel) -> RuleResult<V> {
-        let before = self.view.level()?;
-        if to < before {
-            return reject(Rejection::LevelTooLow {
-                to,
-                current: before,
-            });
-        }
-        let mut change = None;
-        let mut events = Vec::new();
-        if to > before {
-            change = Some(DirectoryWideChange::LevelRaised { before, after: to });
-            events.push(StateChangeEvent::LevelRaised { to });
-        }
-        let settings = SettingChange::for_existing_directory(before, to);
-        events.extend(settings.map(StateChangeEvent::SettingChanged));
-        // Where a default changes, store the former one, so that the directory behaves as before.
-        for former in SettingChange::former_defaults(before, to) {
-            if self.view.stored_setting(former.setting())?.is_none() {
-                events.push(StateChangeEvent::SettingChanged(former));
-            }
-        }
-        // Begin the migrations of existing data that the new levels need.
-        let crosses = |level| before < level && level <= to;
-        if crosses(FeatureLevel::DEADLINES) {
-            let first = DueTask::ScheduleAccounts(ObjectId::MIN);
-            events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
-        }
-        if crosses(FeatureLevel::BOUNDED_WORK) || crosses(FeatureLevel::SAFE_DEFAULTS) {
-            let first = TokenId::from_bytes([0; 8]);
-            events.extend(upgrade_tokens(self.view, self.stamp.time, &first, to)?);
-        }
-        if crosses(FeatureLevel::SAFE_DEFAULTS) {
-            // These protections turn on even where a 0 is stored.
-            for setting in DirectorySetting::ON_SINCE_SAFE_DEFAULTS {
-                if self.view.stored_setting(setting)? == Some(0) {
-                    let reset = SettingChange::reset(setting);
-                    events.push(StateChangeEvent::SettingChanged(reset));
-                }
-            }
-        }
-        Ok(self.directory_result(change, events))
     }
 
     /// Rejects the operation unless the client is permitted to perform `action`.

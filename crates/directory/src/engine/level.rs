@@ -14,8 +14,18 @@
 use std::fmt;
 
 use crate::{
-    engine::command::{Command, Operation, TokenSelector},
-    model::{edit::AttributeEdit, schema::Schema},
+    authentication::token::TokenId,
+    engine::{
+        command::{Command, Operation, TokenSelector},
+        deadline::{DueTask, upgrade_tokens},
+        event::StateChangeEvent,
+        execute::{OperationExecution, RuleResult, reject},
+        rejection::Rejection,
+        view::StateView,
+    },
+    history::recorded::DirectoryWideChange,
+    model::{edit::AttributeEdit, id::ObjectId, schema::Schema},
+    site::settings::{DirectorySetting, SettingChange},
 };
 
 /// A feature level of the directory. It determines the features that commands may use.
@@ -250,4 +260,52 @@ fn has_new_attribute(edits: &[AttributeEdit]) -> bool {
         .iter()
         .filter_map(|edit| Schema::builtin().by_number(edit.attribute))
         .any(|attribute| attribute.level > FeatureLevel::OLDEST_SERVED)
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Raises the feature level of the directory. The leader has already checked that all servers
+    /// support the new level; the state does not contain the levels of the servers.
+    pub(crate) fn raise_level(self, to: FeatureLevel) -> RuleResult<V> {
+        let before = self.view.level()?;
+        if to < before {
+            return reject(Rejection::LevelTooLow {
+                to,
+                current: before,
+            });
+        }
+        let mut change = None;
+        let mut events = Vec::new();
+        if to > before {
+            change = Some(DirectoryWideChange::LevelRaised { before, after: to });
+            events.push(StateChangeEvent::LevelRaised { to });
+        }
+        let settings = SettingChange::for_existing_directory(before, to);
+        events.extend(settings.map(StateChangeEvent::SettingChanged));
+        // Where a default changes, store the former one, so that the directory behaves as before.
+        for former in SettingChange::former_defaults(before, to) {
+            if self.view.stored_setting(former.setting())?.is_none() {
+                events.push(StateChangeEvent::SettingChanged(former));
+            }
+        }
+        // Begin the migrations of existing data that the new levels need.
+        let crosses = |level| before < level && level <= to;
+        if crosses(FeatureLevel::DEADLINES) {
+            let first = DueTask::ScheduleAccounts(ObjectId::MIN);
+            events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
+        }
+        if crosses(FeatureLevel::BOUNDED_WORK) || crosses(FeatureLevel::SAFE_DEFAULTS) {
+            let first = TokenId::from_bytes([0; 8]);
+            events.extend(upgrade_tokens(self.view, self.stamp.time, &first, to)?);
+        }
+        if crosses(FeatureLevel::SAFE_DEFAULTS) {
+            // These protections turn on even where a 0 is stored.
+            for setting in DirectorySetting::ON_SINCE_SAFE_DEFAULTS {
+                if self.view.stored_setting(setting)? == Some(0) {
+                    let reset = SettingChange::reset(setting);
+                    events.push(StateChangeEvent::SettingChanged(reset));
+                }
+            }
+        }
+        Ok(self.directory_result(change, events))
+    }
 }

@@ -3,10 +3,18 @@
 use std::borrow::Cow;
 
 use crate::{
-    engine::level::FeatureLevel,
+    engine::{
+        event::StateChangeEvent,
+        execute::{OperationExecution, RuleResult, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::members::{DirectoryLimit, check_limit},
+    history::recorded::DirectoryWideChange,
     model::{
         object::ObjectKind,
-        schema::{AttributeNumber, ReadAccess, SchemaAttribute, WriteAccess},
+        schema::{AttributeLabel, AttributeNumber, ReadAccess, SchemaAttribute, WriteAccess},
         syntax::AttributeSyntax,
         truncate,
     },
@@ -131,6 +139,34 @@ impl AttributeProperties {
             changed_by: row.changed_by,
             read_by: row.read_by,
         }
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Adds a custom attribute to the schema. No object has a value for it yet.
+    pub(crate) fn define(self, definition: &Definition) -> RuleResult<V> {
+        let schema = self.view.schema();
+        // Below `YIELDED_NAMES`, the names of built-in attributes are reserved, because servers of
+        // older versions reject those that they know. A `row` is an attribute of the schema.
+        let level = self.view.level()?;
+        let builtin = schema.by_builtin_name(definition.name());
+        let reserved_builtin =
+            builtin.filter(|row| row.level <= level && level < FeatureLevel::YIELDED_NAMES);
+        if let Some(row) = schema.name_holder(definition.name()).or(reserved_builtin) {
+            let attribute = schema.name(row.number);
+            return reject(Rejection::AttributeExists { attribute });
+        }
+        check_limit(
+            DirectoryLimit::SiteAttributes,
+            schema.custom_attributes().len() + 1,
+        )?;
+        let row = definition.clone().numbered(schema.next_custom_number());
+        let change = DirectoryWideChange::AttributeDefined(AttributeLabel {
+            number: row.number,
+            name: row.name.clone(),
+        });
+        let events = vec![StateChangeEvent::AttributeDefined(row)];
+        Ok(self.directory_result(Some(change), events))
     }
 }
 

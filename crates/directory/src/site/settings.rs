@@ -13,11 +13,18 @@
 //! The exception is the level `SAFE_DEFAULTS`, which deliberately turns on the protections in
 //! `ON_SINCE_SAFE_DEFAULTS` and the log archive.
 
-use std::fmt;
-use std::ops::RangeInclusive;
+use std::{collections::BTreeMap, fmt, ops::RangeInclusive};
 
 use crate::{
-    engine::level::FeatureLevel, model::truncate, permissions::privacy::VisibleAttributes,
+    engine::{
+        event::StateChangeEvent,
+        execute::{OperationExecution, RuleResult},
+        level::FeatureLevel,
+        view::StateView,
+    },
+    history::recorded::{DirectoryWideChange, SettingDiff},
+    model::truncate,
+    permissions::privacy::VisibleAttributes,
 };
 
 /// Defines [`DirectorySetting`], with one row for each setting: its name in the API, the
@@ -340,6 +347,38 @@ impl SettingChange {
     /// The new value of the setting; `None` resets it to its default.
     pub const fn value(&self) -> Option<u64> {
         self.value
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Changes settings of the directory.
+    pub(crate) fn configure(self, changes: &[SettingChange]) -> RuleResult<V> {
+        // One record for each setting: if a setting is changed twice, the last change counts.
+        let mut records: BTreeMap<DirectorySetting, SettingDiff> = BTreeMap::new();
+        for change in changes {
+            let setting = change.setting();
+            let mut default = setting.default_at(self.view.level()?);
+            // Without single sign-on, this setting's default has no effect. Reports on past access
+            // read these records, so they must have the value that was in effect.
+            if setting == DirectorySetting::RolesNeedSecondFactor && !self.view.has_sso()? {
+                default = 0;
+            }
+            let before = self.view.stored_setting(setting)?.unwrap_or(default);
+            let after = change.value().unwrap_or(default);
+            let record = SettingDiff {
+                setting,
+                before,
+                after,
+            };
+            records.insert(setting, record);
+        }
+        let mut records: Vec<_> = records.into_values().collect();
+        records.retain(|record| record.before != record.after);
+        let change = (!records.is_empty()).then_some(DirectoryWideChange::Settings(records));
+        let events = changes
+            .iter()
+            .map(|change| StateChangeEvent::SettingChanged(*change));
+        Ok(self.directory_result(change, events.collect()))
     }
 }
 
