@@ -15,7 +15,6 @@ use crate::{
     apps::{
         access::{check_apps_of_deleted, keep_edited_app_closed},
         claim::check_former_subject,
-        cli_client::require_client,
         client,
         sso::backchannel_logouts,
     },
@@ -25,7 +24,9 @@ use crate::{
         token::{AccountToken, TokenPurpose, end_tokens, find_tokens, revokes_itself},
     },
     engine::{
-        command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal},
+        command::{
+            GroupMemberEdits, HashChange, MembersOnlyChange, ObjectSelector, Operation, Principal,
+        },
         event::{ObjectChangeKind, StateChangeEvent},
         level::FeatureLevel,
         planted::{PlantedBug, is_planted},
@@ -178,13 +179,6 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// is one that only servers propose.
     pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
         let view = self.view;
-        let authorize = |action: Action<'_>| {
-            if is_planted(PlantedBug::RightOutlives) {
-                Ok(())
-            } else {
-                self.check_permissions(action)
-            }
-        };
         match operation {
             Operation::Create {
                 id,
@@ -192,56 +186,21 @@ impl<V: StateView> OperationExecution<'_, V> {
                 edits,
                 verifier,
                 members,
-            } => {
-                authorize(Action::Create(*kind, edits))?;
-                let mut object = self.new_object(*id, *kind);
-                object.password_version = verifier.as_ref().map(|_| self.revision);
-                object.is_vouched = vouched_after(view, self.principal, &object)?;
-                create(view, object, edits, verifier.clone(), members)
-            }
+            } => self.create_object(*id, *kind, edits, verifier.as_ref(), members),
             Operation::Change {
                 target,
                 expected_version,
                 edits,
                 verifier,
                 members,
-            } => {
-                let before = find(view, target)?;
-                // A group's owner may change its members without a role, under the rules for
-                // owners. This operation has neither a duration nor a reason for the memberships.
-                if let Some(change) = operation.as_members_only()
-                    && self.acts_as_owner(&before)?
-                {
-                    check_version(&before, *expected_version)?;
-                    return self.change_as_owner(before, change.members, Term::Default, "");
-                }
-                // Members have a permission of their own. A change of both members and other data
-                // needs both permissions.
-                if operation.as_members_only().is_none() {
-                    authorize(Action::Change(&before, edits, verifier.into()))?;
-                }
-                if members.is_some() {
-                    authorize(Action::ChangeMembers(&before))?;
-                }
-                check_version(&before, *expected_version)?;
-                if matches!(verifier, HashChange::Set(_) | HashChange::Remove) {
-                    check_local_password(view, &before)?;
-                }
-                check_last_admin(view, self.stamp.time, self.principal, &before, edits)?;
-                // These two may add edits that the client could not make itself, so they must
-                // follow the checks of permissions.
-                let edits = confirm_rename(view, self.principal, &before, edits)?;
-                let edits = migrate_hold(view, &before, &edits)?;
-                let changes = ObjectEdits {
-                    edits: &edits,
-                    verifier,
-                    members: members.as_ref(),
-                    ends: &NO_ENDS,
-                    origin: &Origin::Manual,
-                    password_by: matches!(verifier, HashChange::Set(_)).then_some(self.principal),
-                };
-                self.change(before, &changes)
-            }
+            } => self.change_object(
+                target,
+                *expected_version,
+                edits,
+                verifier,
+                members.as_ref(),
+                operation.as_members_only(),
+            ),
             Operation::AddTimedMembers(timed) => self.add_timed_members(timed),
             Operation::ChangeSourceMembers(request) => self.change_source_members(request),
             Operation::Join(joining) => self.join(joining),
@@ -258,21 +217,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::FinishStaged { change } => self.finish_staged(*change),
             // Locking an account needs no permissions: the lock follows from wrong passwords, not
             // from a request of the client.
-            Operation::Lock { account, until } => {
-                let before = find_account(view, *account)?;
-                if before.is_locked(*until) {
-                    // No change: the current lock ends later than the new one.
-                    return Ok(Execution::unchanged(before));
-                }
-                let edits = [AttributeEdit::set(LOCKED_UNTIL, time_value(*until))];
-                self.change(before, &ObjectEdits::attributes(&edits))
-            }
+            Operation::Lock { account, until } => self.lock(*account, *until),
             Operation::Delete {
                 target,
                 expected_version,
             } => {
                 let object = find(view, target)?;
-                authorize(Action::Delete(&object))?;
+                self.authorize(Action::Delete(&object))?;
                 check_version(&object, *expected_version)?;
                 self.delete(object)
             }
@@ -280,51 +231,36 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let tombstone = target
                     .find_deleted(view)?
                     .map_err(ExecutionError::Rejected)?;
-                authorize(Action::Restore(&tombstone.object))?;
+                self.authorize(Action::Restore(&tombstone.object))?;
                 self.restore(tombstone)
             }
             Operation::Purge { target } => {
-                authorize(Action::Operate)?;
+                self.authorize(Action::Operate)?;
                 self.purge(target)
             }
             Operation::FreeName { name } => {
-                authorize(Action::Operate)?;
+                self.authorize(Action::Operate)?;
                 self.free_name(name)
             }
             Operation::Configure(changes) => {
-                authorize(Action::Operate)?;
+                self.authorize(Action::Operate)?;
                 self.configure(changes)
             }
             Operation::Revert { revision } => self.revert(*revision),
             Operation::DefineAttribute { definition } => {
-                authorize(Action::Operate)?;
+                self.authorize(Action::Operate)?;
                 self.define(definition)
             }
             Operation::Revoke(revocation) => {
-                authorize(Action::Operate)?;
+                self.authorize(Action::Operate)?;
                 self.revoke(revocation)
             }
-            Operation::CreateToken { account, token } => {
-                let account = if token.purpose == TokenPurpose::DeviceLogin
-                    && let ObjectSelector::AccountId(app) = account
-                {
-                    require_client(view, *app)?
-                } else {
-                    find(view, account)?
-                };
-                if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
-                    authorize(Action::CreateToken(&account, token.purpose))?;
-                }
-                if let Some(grant) = &token.grant {
-                    self.check_new_grant(grant, token.api.as_ref())?;
-                }
-                self.create_token(account, token)
-            }
+            Operation::CreateToken { account, token } => self.request_token(account, token),
             Operation::Invitations(step) => self.change_invitations(step),
             Operation::RevokeTokens { tokens: selector } => {
                 let (account, tokens) = find_tokens(view, selector)?;
                 if !revokes_itself(view.level()?, self.principal, selector, &tokens) {
-                    authorize(Action::RevokeTokens(&account))?;
+                    self.authorize(Action::RevokeTokens(&account))?;
                 }
                 self.revoke_tokens(account, &tokens)
             }
@@ -376,10 +312,87 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::Import(import) => self.import(import),
             Operation::Provider(step) => self.provider_step(step),
             Operation::RaiseLevel { to } => {
-                authorize(Action::Operate)?;
+                self.authorize(Action::Operate)?;
                 self.raise_level(*to)
             }
         }
+    }
+
+    /// Creates an account or a group, if the client is permitted to.
+    pub(crate) fn create_object(
+        self,
+        id: ObjectId,
+        kind: ObjectKind,
+        edits: &[AttributeEdit],
+        verifier: Option<&StoredHash>,
+        members: &[ObjectSelector],
+    ) -> RuleResult<V> {
+        let view = self.view;
+        self.authorize(Action::Create(kind, edits))?;
+        let mut object = self.new_object(id, kind);
+        object.password_version = verifier.map(|_| self.revision);
+        object.is_vouched = vouched_after(view, self.principal, &object)?;
+        create(view, object, edits, verifier.cloned(), members)
+    }
+
+    /// Changes an account or a group, if the client is permitted to. `members_only` is set if the
+    /// request changes nothing but the members of a group.
+    pub(crate) fn change_object(
+        self,
+        target: &ObjectSelector,
+        expected_version: Option<Revision>,
+        edits: &[AttributeEdit],
+        verifier: &HashChange,
+        members: Option<&GroupMemberEdits>,
+        members_only: Option<MembersOnlyChange<'_>>,
+    ) -> RuleResult<V> {
+        let view = self.view;
+        let before = find(view, target)?;
+        // A group's owner may change its members without a role, under the rules for
+        // owners. This operation has neither a duration nor a reason for the memberships.
+        if let Some(change) = members_only
+            && self.acts_as_owner(&before)?
+        {
+            check_version(&before, expected_version)?;
+            return self.change_as_owner(before, change.members, Term::Default, "");
+        }
+        // Members have a permission of their own. A change of both members and other data
+        // needs both permissions.
+        if members_only.is_none() {
+            self.authorize(Action::Change(&before, edits, verifier.into()))?;
+        }
+        if members.is_some() {
+            self.authorize(Action::ChangeMembers(&before))?;
+        }
+        check_version(&before, expected_version)?;
+        if matches!(verifier, HashChange::Set(_) | HashChange::Remove) {
+            check_local_password(view, &before)?;
+        }
+        check_last_admin(view, self.stamp.time, self.principal, &before, edits)?;
+        // These two may add edits that the client could not make itself, so they must
+        // follow the checks of permissions.
+        let edits = confirm_rename(view, self.principal, &before, edits)?;
+        let edits = migrate_hold(view, &before, &edits)?;
+        let changes = ObjectEdits {
+            edits: &edits,
+            verifier,
+            members,
+            ends: &NO_ENDS,
+            origin: &Origin::Manual,
+            password_by: matches!(verifier, HashChange::Set(_)).then_some(self.principal),
+        };
+        self.change(before, &changes)
+    }
+
+    /// Locks an account until the given time.
+    pub(crate) fn lock(self, account: ObjectId, until: Time) -> RuleResult<V> {
+        let before = find_account(self.view, account)?;
+        if before.is_locked(until) {
+            // No change: the current lock ends later than the new one.
+            return Ok(Execution::unchanged(before));
+        }
+        let edits = [AttributeEdit::set(LOCKED_UNTIL, time_value(until))];
+        self.change(before, &ObjectEdits::attributes(&edits))
     }
 
     /// An object that this command creates, still without attributes.
@@ -456,6 +469,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         action: Action<'_>,
     ) -> Result<(), ExecutionError<V::Error>> {
         check_permissions(self.view, self.stamp.time, self.principal, action)
+    }
+
+    /// Like [`check_permissions`](Self::check_permissions), but the simulation can plant a bug that
+    /// skips the check.
+    pub(crate) fn authorize(&self, action: Action<'_>) -> RuleResult<V, ()> {
+        if is_planted(PlantedBug::RightOutlives) {
+            return Ok(());
+        }
+        self.check_permissions(action)
     }
 
     /// The result of an operation that has no effect.

@@ -8,7 +8,10 @@ use std::cmp::Reverse;
 
 use crate::{
     accounts::last_login::login_event,
-    apps::{claim::changeable_subject, grant::Logins, sso::backchannel_logouts},
+    apps::{
+        claim::changeable_subject, cli_client::require_client, grant::Logins,
+        sso::backchannel_logouts,
+    },
     authentication::{
         factor::{LoginMethod, has_second_factor},
         token::{
@@ -16,13 +19,14 @@ use crate::{
         },
     },
     engine::{
-        command::{Principal, TokenSelector},
+        command::{ObjectSelector, Principal, TokenSelector},
         event::StateChangeEvent,
         execute::{
             Execution, ExecutionError, OperationExecution, RuleResult, find, reject, reject_kind,
             reject_violation,
         },
         level::FeatureLevel,
+        planted::{PlantedBug, is_planted},
         rejection::Rejection,
         view::StateView,
     },
@@ -34,6 +38,7 @@ use crate::{
         object::{DirectoryObject, LoginBlock, ObjectKind, SchemaViolation},
         schema::DISABLED,
     },
+    permissions::Action,
     provisioning::note_login,
     site::settings::DirectorySetting,
 };
@@ -43,6 +48,28 @@ use crate::{
 const EMAILED_PAUSE_MS: u64 = 15 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
+    /// Creates a token for an account, if the client is permitted to.
+    pub(crate) fn request_token(
+        self,
+        account: &ObjectSelector,
+        token: &NewTokenSpec,
+    ) -> RuleResult<V> {
+        let account = if token.purpose == TokenPurpose::DeviceLogin
+            && let ObjectSelector::AccountId(app) = account
+        {
+            require_client(self.view, *app)?
+        } else {
+            find(self.view, account)?
+        };
+        if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
+            self.authorize(Action::CreateToken(&account, token.purpose))?;
+        }
+        if let Some(grant) = &token.grant {
+            self.check_new_grant(grant, token.api.as_ref())?;
+        }
+        self.create_token(account, token)
+    }
+
     /// Creates a token for an account and removes the account's expired tokens.
     pub(crate) fn create_token(
         self,
