@@ -7,17 +7,14 @@
 use crate::{
     accounts::account_invitation::follow_account,
     apps::access::keep_apps_closed,
-    authentication::{
-        factor::ImportedAccount,
-        token::{NewTokenSpec, TokenId, continues_session},
-    },
+    authentication::token::continues_session,
     engine::{
-        command::{Command, Operation, RequestFingerprint},
+        command::{Command, RequestFingerprint},
         deadline::follow_validity,
         destinations::follow_destinations,
         event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent},
         execute::{Execution, ExecutionError, OperationExecution},
-        level::FeatureLevel,
+        level::{FeatureLevel, NewId},
         planted::{PlantedBug, has_small_steps, is_planted},
         rejection::Rejection,
         view::StateView,
@@ -34,7 +31,6 @@ use crate::{
         retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes},
     },
     model::{ChangeMetadata, Revision, Time, id::RequestEpoch, object::DirectoryObject},
-    providers::Step,
     provisioning::{follow_addresses, follow_departure, follow_rename},
 };
 
@@ -320,113 +316,24 @@ fn request_reused(command: &Command) -> Rejection {
 /// happen. If it does, the command changes nothing and stores no outcome, and a new request gets
 /// another id.
 fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
-    let caller_account = command.principal.account();
-    // A new login may reuse the id of a session of the same `owner`, and then continues it.
-    let is_token_id_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {
-        Ok(match view.token(&new.id)? {
-            Some(stored) => !continues_session(view, owner, &stored, new)?,
-            None => false,
-        })
-    };
-    // The memberships of a deleted large group can stay stored longer than its tombstone.
-    let is_object_id_taken = |id| -> Result<bool, V::Error> {
-        Ok(view.object(id)?.is_some()
-            || view.tombstone(id)?.is_some()
-            || view.suspended_groups()?.contains(id))
-    };
-    match &command.operation {
-        Operation::Create { id, .. } => is_object_id_taken(id),
-        Operation::CommitStaged(commit) => {
-            Ok(commit.creates_group && is_object_id_taken(&commit.step.group)?)
-        }
-        Operation::CreateToken { token, .. } => is_token_id_taken(token, caller_account),
-        Operation::LogIn(login) => {
-            let device = login.device.iter().map(|token| token.id);
-            // After a login via a provider, the principal is the provider and not the user.
-            let owner = match login.link {
-                Some(_) => Some(login.account),
-                None => caller_account,
-            };
-            Ok(is_token_id_taken(&login.session, owner)? || has_any_token(view, device)?)
-        }
-        Operation::Import(import) => {
-            let factors = import.credentials.factors.iter().map(|factor| factor.id);
-            let is_account_id_taken = match &import.account {
-                ImportedAccount::New { id, .. } => is_object_id_taken(id)?,
-                ImportedAccount::Existing(_) => false,
-            };
-            Ok(is_account_id_taken || has_any_token(view, factors)?)
-        }
-        Operation::Provider(step) => match &**step {
-            Step::SetSecret { token, .. } => has_any_token(view, [*token]),
-            Step::Create { id, .. } => is_object_id_taken(id),
-            Step::LogIn {
-                account, session, ..
-            } => is_token_id_taken(session, Some(*account)),
-            Step::Link(_)
-            | Step::Adopt { .. }
-            | Step::Follow { .. }
-            | Step::Unlink { .. }
-            | Step::Revoke(_) => Ok(false),
-        },
-        Operation::IssueAdminToken(token) => has_any_token(view, [token.id]),
-        Operation::AddFactors(factors) => {
-            has_any_token(view, factors.iter().map(|factor| factor.id))
-        }
-        Operation::AddFirstPasskey(first) => {
-            has_any_token(view, [first.passkey.id, first.session.id])
-        }
-        Operation::Change { .. }
-        | Operation::StageMembers { .. }
-        | Operation::FinishStaged { .. }
-        | Operation::CountWrongCode { .. }
-        | Operation::RemoveFactors { .. }
-        | Operation::Lock { .. }
-        | Operation::Delete { .. }
-        | Operation::Restore { .. }
-        | Operation::Purge { .. }
-        | Operation::FreeName { .. }
-        | Operation::Configure(_)
-        | Operation::Revert { .. }
-        | Operation::DefineAttribute { .. }
-        | Operation::Revoke(_)
-        | Operation::Invitations(_)
-        | Operation::AddTimedMembers(_)
-        | Operation::ChangeSourceMembers(_)
-        | Operation::Source(_)
-        | Operation::Join(_)
-        | Operation::Delegation(_)
-        | Operation::RunDueTask
-        | Operation::ControlTarget(_)
-        | Operation::ReportDeliveries(_)
-        | Operation::RecheckTargets(_)
-        | Operation::MarkDone(_)
-        | Operation::RevokeTokens { .. }
-        | Operation::NoteTokenUse { .. }
-        | Operation::NoteLogin { .. }
-        | Operation::NoteRejectedUrl(_)
-        | Operation::DeleteUnusedInvitation { .. }
-        | Operation::HandleInactivity { .. }
-        | Operation::ReplaceRefreshToken { .. }
-        | Operation::RedeemGrant { .. }
-        | Operation::ReleaseGrant { .. }
-        | Operation::EndStaleLogins { .. }
-        | Operation::NoteSweep(_)
-        | Operation::RecordRequest(_)
-        | Operation::UseAssertion(_)
-        | Operation::ConfigureSso(_)
-        | Operation::ConfigureCertificates(_)
-        | Operation::ForgetBackchannelLogouts(_)
-        | Operation::RaiseLevel { .. } => Ok(false),
-    }
-}
-
-fn has_any_token<V: StateView>(
-    view: &V,
-    ids: impl IntoIterator<Item = TokenId>,
-) -> Result<bool, V::Error> {
-    for id in ids {
-        if view.token(&id)?.is_some() {
+    for new_id in command.operation.preconditions().new_ids {
+        let is_taken = match new_id {
+            // The memberships of a deleted large group can stay stored longer than its tombstone.
+            NewId::Object(id) => {
+                view.object(&id)?.is_some()
+                    || view.tombstone(&id)?.is_some()
+                    || view.suspended_groups()?.contains(&id)
+            }
+            NewId::Token(id) => view.token(&id)?.is_some(),
+            NewId::Login { token, owner } => {
+                let owner = owner.or(command.principal.account());
+                match view.token(&token.id)? {
+                    Some(stored) => !continues_session(view, owner, &stored, token)?,
+                    None => false,
+                }
+            }
+        };
+        if is_taken {
             return Ok(true);
         }
     }
