@@ -1,36 +1,21 @@
 //! Commands: the write requests that the Raft log replicates.
 //!
-//! A *verifier* is a password hash. A *grant* is the token of a user's login to an app.
+//! A *verifier* is a password hash.
 
 mod fingerprint;
+mod operation;
 
 use std::fmt;
 
 use crate::{
-    accounts::account_invitation::InvitationStep,
-    apps::{assertion::Assertion, client::TriedAddress, grant::SweepCursor, sso::SsoConfiguration},
-    authentication::{
-        factor::{FirstPasskey, Import, NewSecondFactor, SecondFactorLogin},
-        revocation::HolderRevocation,
-        token::{
-            AccountToken, NewAdminToken, NewTokenSpec, TokenId, TokenPurpose, TokenSecretDigest,
-        },
-    },
+    authentication::token::{AccountToken, TokenId, TokenPurpose},
     engine::{
-        level::FeatureLevel,
         rejection::Rejection,
         view::{ObjectView, StateView},
-    },
-    groups::{
-        delegation,
-        origins::SourceMembers,
-        staged::{StagedChangeCommit, StagedChangeId, StagedChangeStep},
-        timed_members::{TemporaryJoin, TimedMembers},
     },
     history::deleted::Tombstone,
     model::{
         ChangeAuthor, ClientAddress, CommonName, Revision, StoredHash, Time,
-        definition::Definition,
         edit::{AttributeEdit, EditAction},
         id::{ObjectId, RequestId},
         name::{GroupName, Username},
@@ -39,12 +24,11 @@ use crate::{
         spelling::aliases,
         syntax::AttributeSyntax,
     },
-    providers,
-    provisioning::{ControlRequest, DoneMark, Recheck, Report},
-    site::{certificates::Certificates, settings::SettingChange},
 };
 
 pub use fingerprint::RequestFingerprint;
+pub(crate) use operation::NewId;
+pub use operation::Operation;
 
 /// A replicated write request: an operation, the client that asks for it, and the time.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,252 +53,6 @@ impl Command {
         }
         self.request.scoped_to(&self.principal.actor())
     }
-}
-
-/// A change of the directory that a command can ask for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "every login creates a token, so a box would cost an allocation each time"
-)]
-pub enum Operation {
-    /// Creates an account or a group.
-    Create {
-        /// Id of the new object. A server generated it at random.
-        id: ObjectId,
-        /// Kind of the new object: user, service or group. The kind of an object never changes.
-        kind: ObjectKind,
-        /// Attributes of the new object.
-        edits: Vec<AttributeEdit>,
-        /// Password hash of the new account; `None` creates an account without a password.
-        verifier: Option<StoredHash>,
-        /// Members of a new group. Accounts have none.
-        members: Vec<ObjectSelector>,
-    },
-    /// Changes attributes, the password or the members of an object: everything, or nothing if a
-    /// part is rejected. Attributes that are not named keep their values.
-    Change {
-        /// The account or group to change.
-        target: ObjectSelector,
-        /// Reject the change unless the object has this version; `None` accepts any version.
-        expected_version: Option<Revision>,
-        /// Changes of the object's attributes: either all of them are applied, or none.
-        edits: Vec<AttributeEdit>,
-        /// Change of the account's password.
-        verifier: HashChange,
-        /// Change of the group's members. `None` leaves them as they are.
-        members: Option<GroupMemberEdits>,
-    },
-    /// Adds members to a group until a time, or makes their memberships permanent.
-    AddTimedMembers(TimedMembers),
-    /// Adds and removes group members on behalf of a source, such as an HR file or an LDAP server.
-    /// A member leaves the group only if nothing but this source has added it.
-    ChangeSourceMembers(SourceMembers),
-    /// Adds the caller's own account to a group for a limited time, or ends that membership early.
-    Join(TemporaryJoin),
-    /// Makes or closes a request for membership.
-    Delegation(delegation::Step),
-    /// Runs the earliest scheduled task, such as the expiry of a membership, if it is due. Only
-    /// servers propose this operation; clients cannot.
-    RunDueTask,
-    /// Pauses, resumes or otherwise controls provisioning or webhooks for an app.
-    ControlTarget(ControlRequest),
-    /// Stores the progress of provisioning or webhooks for an app. Only servers propose this
-    /// operation; clients cannot.
-    ReportDeliveries(Box<Report>),
-    /// Lets the leader ask apps whether a user has been deprovisioned. Only servers propose this
-    /// operation; clients cannot.
-    RecheckTargets(Recheck),
-    /// Marks an offboarded user as deprovisioned in an app, or undoes that.
-    MarkDone(DoneMark),
-    /// Stores a part of a membership change that is too large for one command. These *staged*
-    /// members have no effect until `CommitStaged`.
-    StageMembers {
-        /// The staged change that gets the members. Its first step begins it.
-        step: StagedChangeStep,
-        /// Accounts to add and to remove. They override those of earlier steps.
-        members: GroupMemberEdits,
-    },
-    /// Creates or changes a group together with its staged members: everything, or nothing if a
-    /// part is rejected.
-    CommitStaged(StagedChangeCommit),
-    /// Cleans up a part of a staged change. If the change is committed, this *settles* some staged
-    /// members: they become ordinary stored memberships. Otherwise it abandons the change, and
-    /// discards some of them. Only servers propose this operation; clients cannot.
-    FinishStaged {
-        /// Id of the staged change. It is no error if the change has ended.
-        change: StagedChangeId,
-    },
-    /// Locks an account after too many wrong passwords. Until the lock ends, the account accepts
-    /// logins only from addresses with an earlier successful login. Only servers propose this
-    /// operation; clients cannot.
-    Lock {
-        /// The account to lock.
-        account: ObjectId,
-        /// Time at which the lock of the account ends.
-        until: Time,
-    },
-    /// Deletes an object. It can be restored for a limited time.
-    Delete {
-        /// The account or group to delete.
-        target: ObjectSelector,
-        /// Reject the deletion unless the object has this version; `None` accepts any version.
-        expected_version: Option<Revision>,
-    },
-    /// Restores a deleted object.
-    Restore {
-        /// The deleted object to restore.
-        target: ObjectSelector,
-    },
-    /// Erases the stored data of a deleted object, so that it cannot be restored.
-    Purge {
-        /// The deleted object to erase.
-        target: ObjectSelector,
-    },
-    /// Ends the reservation of an account's former username early.
-    FreeName {
-        /// The reserved username to free.
-        name: Username,
-    },
-    /// Undoes an earlier change, unless a later change touched the same values.
-    Revert {
-        /// Revision of the change to undo.
-        revision: Revision,
-    },
-    /// Changes settings of the directory.
-    Configure(Vec<SettingChange>),
-    /// Adds an attribute to the schema.
-    DefineAttribute {
-        /// Definition of the attribute, without its number: the state machine assigns the number
-        /// when it applies the command.
-        definition: Definition,
-    },
-    /// Revokes certificates of a server or an admin.
-    Revoke(HolderRevocation),
-    /// Creates a token for an account.
-    CreateToken {
-        /// The account that owns the new token.
-        account: ObjectSelector,
-        /// The token to create: its id, digest, purpose and scope.
-        token: NewTokenSpec,
-    },
-    /// Requests, sends or cancels invitations of accounts.
-    Invitations(InvitationStep),
-    /// Revokes one token, or all tokens of an account.
-    RevokeTokens {
-        /// The tokens to revoke: one token, or all of an account.
-        tokens: TokenSelector,
-    },
-    /// Records the time of a token's last use. Only servers propose this operation; clients cannot.
-    NoteTokenUse {
-        /// Id of the token whose use is recorded.
-        token: TokenId,
-    },
-    /// Records the day of a login with a password. Only servers propose this operation; clients
-    /// cannot.
-    NoteLogin {
-        /// Id of the account that has logged in.
-        account: ObjectId,
-    },
-    /// Deletes the account that was created for a new admin, if nobody has used its link. Only
-    /// servers propose this operation; clients cannot.
-    DeleteUnusedInvitation {
-        /// Id of the account.
-        account: ObjectId,
-    },
-    /// Warns or disables an inactive account, or removes a warning that no longer applies. Only
-    /// servers propose this operation; clients cannot.
-    HandleInactivity {
-        /// Id of the account.
-        account: ObjectId,
-    },
-    /// Rotates the OAuth refresh token of an app. Only servers propose this operation; clients
-    /// cannot.
-    ReplaceRefreshToken {
-        /// Id of the grant: the stored token that the app received when a user logged in to it.
-        grant: TokenId,
-        /// Digest of the refresh token that the app has presented.
-        presented: TokenSecretDigest,
-        /// Digest of the new refresh token. That token is derived from the presented one, so that a
-        /// retry gets the same token.
-        next: TokenSecretDigest,
-    },
-    /// Records that a device has fetched the tokens of an approved grant. Only servers propose this
-    /// operation; clients cannot.
-    RedeemGrant {
-        /// Id of the grant.
-        grant: TokenId,
-    },
-    /// Revokes a grant at the request of its app. Only servers propose this operation; clients
-    /// cannot.
-    ReleaseGrant {
-        /// Id of the grant.
-        grant: TokenId,
-    },
-    /// Revokes an account's sessions and grants that became invalid through expiry, a change of
-    /// groups or new keys, and notifies their apps. Only servers propose this operation; clients
-    /// cannot.
-    EndStaleLogins {
-        /// Id of the account.
-        account: ObjectId,
-    },
-    /// Stores how far the leader has searched for accounts that need `EndStaleLogins`. Only servers
-    /// propose this operation; clients cannot.
-    NoteSweep(SweepCursor),
-    /// Changes nothing. Its outcome records that an admin's request with this fingerprint has
-    /// succeeded, for a request that takes several commands or none.
-    RecordRequest(RequestFingerprint),
-    /// Consumes a client assertion whose signature a server has verified. Only servers propose this
-    /// operation; clients cannot.
-    UseAssertion(Assertion),
-    /// Stores an access token for the admin API that a server has signed. Only servers propose this
-    /// operation; clients cannot.
-    IssueAdminToken(Box<NewAdminToken>),
-    /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
-    /// `version` field must be the version of the stored configuration, or 0 if there is none.
-    ConfigureSso(Box<SsoConfiguration>),
-    /// Replaces the cluster's certificates, unless they have changed since `version` was read.
-    ConfigureCertificates(Box<Certificates>),
-    /// Changes a source of users, or records its sync.
-    Source(Box<crate::SourceStep>),
-    /// Removes stored back-channel logouts for apps, each identified by its session id and app id.
-    /// Only servers propose this operation; clients cannot.
-    ForgetBackchannelLogouts(Vec<(TokenId, ObjectId)>),
-    /// Begins a session with a second factor that a server has verified.
-    LogIn(Box<SecondFactorLogin>),
-    /// Counts a wrong one-time code, which may lock the account's codes. Only servers propose this
-    /// operation; clients cannot.
-    CountWrongCode {
-        /// Id of the token that stores the authenticator app.
-        factor: TokenId,
-    },
-    /// Adds second factors to the account of the client's session.
-    AddFactors(Vec<NewSecondFactor>),
-    /// Consumes the client's password reset link: gives its account a passkey instead of a first
-    /// password, and begins a session.
-    AddFirstPasskey(Box<FirstPasskey>),
-    /// Removes one second factor of an account, or all of them.
-    RemoveFactors {
-        /// The account that loses second factors.
-        account: ObjectSelector,
-        /// Id of the token that stores the factor to remove. `None` removes all factors and revokes
-        /// the account's sessions.
-        factor: Option<TokenId>,
-    },
-    /// Gives a user the credentials of another identity server.
-    Import(Box<Import>),
-    /// Changes an identity provider's secret or a link, or handles a login via an identity
-    /// provider.
-    Provider(Box<providers::Step>),
-    /// Records a URL that an app has sent and that was rejected. Only servers propose this
-    /// operation; clients cannot.
-    NoteRejectedUrl(TriedAddress),
-    /// Raises the feature level of the directory: from then on, commands may use the features of
-    /// that level.
-    RaiseLevel {
-        /// The new feature level of the directory. A level below the current one is rejected.
-        to: FeatureLevel,
-    },
 }
 
 /// Members that a command adds to a group, and members that it removes.

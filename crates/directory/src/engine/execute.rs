@@ -1,4 +1,4 @@
-//! The rules of each operation: its changes, or the reason why it is rejected.
+//! What the rules of all operations share, and the rules that create, change and delete objects.
 //!
 //! A *verifier* is a password hash. A *tombstone* keeps a deleted object so that it can be
 //! restored. Calls of `is_planted` switch on deliberate bugs for the simulation; in a release build
@@ -21,12 +21,10 @@ use crate::{
     authentication::{
         factor::has_second_factor,
         remedies::Remedy,
-        token::{AccountToken, TokenPurpose, end_tokens, find_tokens, revokes_itself},
+        token::{AccountToken, TokenPurpose, end_tokens},
     },
     engine::{
-        command::{
-            GroupMemberEdits, HashChange, MembersOnlyChange, ObjectSelector, Operation, Principal,
-        },
+        command::{GroupMemberEdits, HashChange, MembersOnlyChange, ObjectSelector, Principal},
         event::{ObjectChangeKind, StateChangeEvent},
         level::FeatureLevel,
         planted::{PlantedBug, is_planted},
@@ -172,152 +170,6 @@ pub(crate) struct OperationExecution<'a, V> {
 pub(crate) type RuleResult<V, T = Execution> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Checks the client's permissions and computes what the operation changes. The state itself
-    /// stays unchanged.
-    ///
-    /// Where an arm does not call `authorize`, its method checks the permissions, or the operation
-    /// is one that only servers propose.
-    pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
-        let view = self.view;
-        match operation {
-            Operation::Create {
-                id,
-                kind,
-                edits,
-                verifier,
-                members,
-            } => self.create_object(*id, *kind, edits, verifier.as_ref(), members),
-            Operation::Change {
-                target,
-                expected_version,
-                edits,
-                verifier,
-                members,
-            } => self.change_object(
-                target,
-                *expected_version,
-                edits,
-                verifier,
-                members.as_ref(),
-                operation.as_members_only(),
-            ),
-            Operation::AddTimedMembers(timed) => self.add_timed_members(timed),
-            Operation::ChangeSourceMembers(request) => self.change_source_members(request),
-            Operation::Join(joining) => self.join(joining),
-            Operation::Delegation(step) => self.delegation_step(step),
-            Operation::RunDueTask => self.pass_deadline(),
-            Operation::ControlTarget(request) => self.control_target(request),
-            Operation::ReportDeliveries(report) => self.report_deliveries(report),
-            Operation::RecheckTargets(recheck) => self.recheck_targets(recheck),
-            Operation::MarkDone(mark) => self.mark_done(mark),
-            Operation::StageMembers { step, members } => self.stage_members(step, members),
-            Operation::CommitStaged(commit) => self.commit_staged(commit),
-            // Finishing a staged change needs no permissions: they were checked when it was
-            // committed.
-            Operation::FinishStaged { change } => self.finish_staged(*change),
-            // Locking an account needs no permissions: the lock follows from wrong passwords, not
-            // from a request of the client.
-            Operation::Lock { account, until } => self.lock(*account, *until),
-            Operation::Delete {
-                target,
-                expected_version,
-            } => {
-                let object = find(view, target)?;
-                self.authorize(Action::Delete(&object))?;
-                check_version(&object, *expected_version)?;
-                self.delete(object)
-            }
-            Operation::Restore { target } => {
-                let tombstone = target
-                    .find_deleted(view)?
-                    .map_err(ExecutionError::Rejected)?;
-                self.authorize(Action::Restore(&tombstone.object))?;
-                self.restore(tombstone)
-            }
-            Operation::Purge { target } => {
-                self.authorize(Action::Operate)?;
-                self.purge(target)
-            }
-            Operation::FreeName { name } => {
-                self.authorize(Action::Operate)?;
-                self.free_name(name)
-            }
-            Operation::Configure(changes) => {
-                self.authorize(Action::Operate)?;
-                self.configure(changes)
-            }
-            Operation::Revert { revision } => self.revert(*revision),
-            Operation::DefineAttribute { definition } => {
-                self.authorize(Action::Operate)?;
-                self.define(definition)
-            }
-            Operation::Revoke(revocation) => {
-                self.authorize(Action::Operate)?;
-                self.revoke(revocation)
-            }
-            Operation::CreateToken { account, token } => self.request_token(account, token),
-            Operation::Invitations(step) => self.change_invitations(step),
-            Operation::RevokeTokens { tokens: selector } => {
-                let (account, tokens) = find_tokens(view, selector)?;
-                if !revokes_itself(view.level()?, self.principal, selector, &tokens) {
-                    self.authorize(Action::RevokeTokens(&account))?;
-                }
-                self.revoke_tokens(account, &tokens)
-            }
-            // Storing the use of a token needs no permissions: they were checked for the request
-            // that used the token.
-            Operation::NoteTokenUse { token } => self.store_token_use(token),
-            // Storing a login needs no permissions: the server has verified the password.
-            Operation::NoteLogin { account } => self.store_login(*account),
-            // Recording a rejected URL needs no permissions: it grants no access.
-            Operation::NoteRejectedUrl(tried) => self.list_address(tried),
-            Operation::HandleInactivity { account } => self.follow_inactivity(*account),
-            Operation::DeleteUnusedInvitation { account } => {
-                self.delete_unused_invitation(*account)
-            }
-            // Rotating a refresh token needs no check of permissions: presenting the token is the
-            // authorization.
-            Operation::ReplaceRefreshToken {
-                grant,
-                presented,
-                next,
-            } => self.replace_refresh_token(grant, presented, next),
-            // These two need no permissions: the server has verified the device code, or the token
-            // that the app gives up.
-            Operation::RedeemGrant { grant } => self.redeem_grant(grant),
-            Operation::ReleaseGrant { grant } => self.release_grant(grant),
-            Operation::EndStaleLogins { account } => self.end_stale_logins(account),
-            Operation::NoteSweep(cursor) => {
-                Ok(self.without_record(vec![StateChangeEvent::SweepCursorStored(*cursor)]))
-            }
-            Operation::RecordRequest(_) => {
-                self.check_permissions(Action::Operate)?;
-                Ok(self.no_change())
-            }
-            Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
-            Operation::IssueAdminToken(token) => self.issue_admin_token(token),
-            Operation::ConfigureSso(sso) => self.configure_sso(sso),
-            Operation::ConfigureCertificates(certificates) => {
-                self.configure_certificates(certificates)
-            }
-            Operation::Source(step) => self.source_step(step),
-            Operation::ForgetBackchannelLogouts(notices) => {
-                self.forget_backchannel_logouts(notices)
-            }
-            Operation::LogIn(login) => self.log_in(login),
-            Operation::CountWrongCode { factor } => self.count_wrong_code(factor),
-            Operation::AddFactors(factors) => self.add_factors(factors),
-            Operation::AddFirstPasskey(first) => self.add_first_passkey(first),
-            Operation::RemoveFactors { account, factor } => self.remove_factors(account, *factor),
-            Operation::Import(import) => self.import(import),
-            Operation::Provider(step) => self.provider_step(step),
-            Operation::RaiseLevel { to } => {
-                self.authorize(Action::Operate)?;
-                self.raise_level(*to)
-            }
-        }
-    }
-
     /// Creates an account or a group, if the client is permitted to.
     pub(crate) fn create_object(
         self,

@@ -14,12 +14,9 @@
 use std::fmt;
 
 use crate::{
-    authentication::{
-        factor::ImportedAccount,
-        token::{NewTokenSpec, TokenId},
-    },
+    authentication::token::TokenId,
     engine::{
-        command::{Command, Operation, TokenSelector},
+        command::Command,
         deadline::{DueTask, upgrade_tokens},
         event::StateChangeEvent,
         execute::{OperationExecution, RuleResult, reject},
@@ -27,8 +24,7 @@ use crate::{
         view::StateView,
     },
     history::recorded::DirectoryWideChange,
-    model::{edit::AttributeEdit, id::ObjectId, schema::Schema},
-    providers::Step,
+    model::id::ObjectId,
     site::settings::{DirectorySetting, SettingChange},
 };
 
@@ -231,161 +227,4 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         Ok(self.directory_result(change, events))
     }
-}
-
-impl Operation {
-    /// The level that this operation needs, if a server of the previous release cannot execute it.
-    pub fn required_level(&self) -> Option<FeatureLevel> {
-        self.preconditions().level
-    }
-
-    /// What must hold before the rule of this operation runs.
-    pub(crate) fn preconditions(&self) -> Preconditions<'_> {
-        // Whether the operation uses a feature that the previous release does not have.
-        let mut is_new = false;
-        let mut new_ids = Vec::new();
-        match self {
-            Self::Create { id, edits, .. } => {
-                is_new = has_new_attribute(edits);
-                new_ids.push(NewId::Object(*id));
-            }
-            Self::Change { edits, .. } => is_new = has_new_attribute(edits),
-            Self::CommitStaged(commit) => {
-                is_new = commit.fingerprint.is_some() || has_new_attribute(&commit.edits);
-                if commit.creates_group {
-                    new_ids.push(NewId::Object(commit.step.group));
-                }
-            }
-            Self::AddTimedMembers(timed) => is_new = timed.expires.is_some(),
-            Self::CreateToken { token, .. } => {
-                is_new = token
-                    .grant
-                    .as_ref()
-                    .is_some_and(|grant| grant.indexes_session);
-                new_ids.push(NewId::Login { token, owner: None });
-            }
-            Self::RevokeTokens { tokens } => {
-                is_new = matches!(tokens, TokenSelector::LoginsOfAccount(_));
-            }
-            Self::IssueAdminToken(token) => {
-                is_new = true;
-                new_ids.push(NewId::Token(token.id));
-            }
-            Self::LogIn(login) => {
-                new_ids.push(NewId::Login {
-                    token: &login.session,
-                    // After a login via a provider, the principal is the provider and not the user.
-                    owner: login.link.is_some().then_some(login.account),
-                });
-                new_ids.extend(login.device.iter().map(|token| NewId::Token(token.id)));
-            }
-            Self::AddFactors(factors) => {
-                new_ids.extend(factors.iter().map(|factor| NewId::Token(factor.id)));
-            }
-            Self::AddFirstPasskey(first) => {
-                is_new = has_new_attribute(&first.edits);
-                new_ids.extend([first.passkey.id, first.session.id].map(NewId::Token));
-            }
-            Self::Import(import) => {
-                if let ImportedAccount::New { id, .. } = &import.account {
-                    new_ids.push(NewId::Object(*id));
-                }
-                let factors = import.credentials.factors.iter();
-                new_ids.extend(factors.map(|factor| NewId::Token(factor.id)));
-            }
-            Self::Provider(step) => match &**step {
-                Step::SetSecret { token, issuer, .. } => {
-                    is_new = issuer.is_some();
-                    new_ids.push(NewId::Token(*token));
-                }
-                Step::Create { id, .. } => new_ids.push(NewId::Object(*id)),
-                Step::LogIn {
-                    account, session, ..
-                } => new_ids.push(NewId::Login {
-                    token: session,
-                    owner: Some(*account),
-                }),
-                Step::Link(_)
-                | Step::Adopt { .. }
-                | Step::Follow { .. }
-                | Step::Unlink { .. }
-                | Step::Revoke(_) => {}
-            },
-            Self::Source(step) => {
-                is_new = matches!(**step, crate::SourceStep::Create(_))
-                    || step.expected_version().is_some()
-                    || step.ignores_attributes();
-            }
-            Self::ControlTarget(request) => is_new = request.destination.is_some(),
-            Self::RecordRequest(_) => is_new = true,
-            Self::StageMembers { .. }
-            | Self::FinishStaged { .. }
-            | Self::Delete { .. }
-            | Self::Restore { .. }
-            | Self::Purge { .. }
-            | Self::FreeName { .. }
-            | Self::Revert { .. }
-            | Self::Configure(_)
-            | Self::Lock { .. }
-            | Self::DefineAttribute { .. }
-            | Self::Invitations(_)
-            | Self::Delegation(_)
-            | Self::ChangeSourceMembers(_)
-            | Self::Join(_)
-            | Self::RunDueTask
-            | Self::ReportDeliveries(_)
-            | Self::RecheckTargets(_)
-            | Self::MarkDone(_)
-            | Self::Revoke(_)
-            | Self::RaiseLevel { .. }
-            | Self::UseAssertion(_)
-            | Self::RedeemGrant { .. }
-            | Self::ReleaseGrant { .. }
-            | Self::EndStaleLogins { .. }
-            | Self::NoteSweep(_)
-            | Self::CountWrongCode { .. }
-            | Self::RemoveFactors { .. }
-            | Self::ReplaceRefreshToken { .. }
-            | Self::ForgetBackchannelLogouts(_)
-            | Self::ConfigureSso(_)
-            | Self::ConfigureCertificates(_)
-            | Self::DeleteUnusedInvitation { .. }
-            | Self::HandleInactivity { .. }
-            | Self::NoteRejectedUrl(_)
-            | Self::NoteLogin { .. }
-            | Self::NoteTokenUse { .. } => {}
-        }
-        Preconditions {
-            level: is_new.then_some(FeatureLevel::SUPPORTED),
-            new_ids,
-        }
-    }
-}
-
-/// What must hold before the rule of an operation runs.
-pub(crate) struct Preconditions<'a> {
-    /// The feature level that the directory must have, if it is above that of the previous release.
-    pub(crate) level: Option<FeatureLevel>,
-    /// Ids that must not be in use.
-    pub(crate) new_ids: Vec<NewId<'a>>,
-}
-
-/// A random id that an operation gives to a new object or token.
-pub(crate) enum NewId<'a> {
-    Object(ObjectId),
-    Token(TokenId),
-    /// A token that may reuse the id of a session of its owner, and then continues that session.
-    Login {
-        token: &'a NewTokenSpec,
-        /// `None` for the client's own account.
-        owner: Option<ObjectId>,
-    },
-}
-
-/// Whether an edit names a built-in attribute that the previous release does not know.
-fn has_new_attribute(edits: &[AttributeEdit]) -> bool {
-    edits
-        .iter()
-        .filter_map(|edit| Schema::builtin().by_number(edit.attribute))
-        .any(|attribute| attribute.level > FeatureLevel::OLDEST_SERVED)
 }
