@@ -56,13 +56,14 @@ def check_grpc(cluster: Cluster, ca: AcmeCa) -> None:
         for more in ({"QUORID_TOKEN": token}, {"QUORID_TOKEN": "wrong"}, {})
     ]
     expect("gRPC on port 443 needs valid credentials", codes, [0, 4, 4])
-    # `quorid backup` connects to the client ports, so the call is made directly.
-    command = ["curl", "--silent", "--include", "--http2", "--noproxy", "*", "--cacert", str(ca.root)]
-    command += ["--header", "content-type: application/grpc", "--oauth2-bearer", token, "--data-binary", "@-"]
-    command += [f"https://{DOMAIN}/quorid.v1.Cluster/Backup"]
-    response = subprocess.run(command, input=bytes(5), capture_output=True, check=True).stdout
-    found = (b"grpc-status: 7" in response, b"client%20port" in response)
-    expect("port 443 serves no backup", found, (True, True))
+
+    def run(token: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+        command = [str(cluster.admin.program), *arguments]
+        return subprocess.run(command, env=bare | {"QUORID_TOKEN": token}, capture_output=True, text=True, check=False)
+
+    backup = run(token, "backup", "--unencrypted", "-")
+    found = (backup.returncode, backup.stdout, "client port" in backup.stderr)
+    expect("port 443 serves no backup", found, (4, "", True))
 
 
 def terms() -> None:

@@ -119,6 +119,9 @@ def check_admin(site: Site, laptop: Laptop, browser: Browser) -> None:
     expect("`api` reports errors", (missing.returncode, json.loads(missing.stderr)["reason"]), (3, "GROUP_NOT_FOUND"))
     expect("`api` takes a certificate", json.loads(site.cluster.run("api", "/groups/mine"))["name"], "mine")
 
+    status_table = laptop.run("cluster", "status")
+    expect("`cluster status` works", ("leader" in status_table, "unreachable" in status_table), (True, False))
+
     server = urlsplit(site.cluster.issuer).netloc
     other = laptop.attempt("whoami", "--servers", server, "--ca", str(site.cluster.authority))
     expect("other servers do not get the login", (other.returncode, "not logged in" in other.stderr), (DENIED, True))

@@ -7,24 +7,25 @@
 pub(crate) mod fault_tolerance;
 pub(crate) mod invitations;
 
-use std::{future, sync::Arc};
+use std::{collections::BTreeMap, future, sync::Arc};
 
 use futures_util::{
     Stream, StreamExt,
     stream::{self, FuturesUnordered},
 };
 use tokio::time::{self, Instant};
+use tonic::Code;
 use uuid::Uuid;
 
 use crate::{
-    Client, Error, FailedTry, Obstacle, Read, Unavailable,
+    Client, Error, FailedTry, Obstacle, Read, Reason, Rejected, Unavailable,
     client::request_id,
     proto::{
         AddServerRequest, ChangeSettingsRequest, ClusterView, GetClusterRequest, GetServerRequest,
-        GetSettingsRequest, ListRevocationsRequest, MoveServerRequest, RaiseLevelRequest,
-        RemoveServerRequest, ReplaceServerRequest, Revocation, RevokeCertificatesRequest,
-        SendTestMailRequest, SendTestMailResponse, Server, ServerStatus, Setting, SettingChange,
-        TransferLeadershipRequest,
+        GetSettingsRequest, ListRevocationsRequest, ListServersRequest, MoveServerRequest,
+        RaiseLevelRequest, RemoveServerRequest, ReplaceServerRequest, Revocation,
+        RevokeCertificatesRequest, SendTestMailRequest, SendTestMailResponse, Server, ServerStatus,
+        Setting, SettingChange, TransferLeadershipRequest,
     },
     transport::{
         retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
@@ -91,7 +92,10 @@ impl Client {
     fn next_to_ask(&self, asked: &[Arc<ServerConnectionPool>]) -> Vec<Arc<ServerConnectionPool>> {
         let finder = &self.inner.caller.finder;
         let leader = finder.leadership().borrow().leader.clone();
-        if let Some(leader) = leader.filter(|leader| !leader.is_among(asked)) {
+        if let Some(leader) = leader
+            && !leader.is_among(asked)
+            && finder.allows(&leader.endpoint)
+        {
             return vec![leader];
         }
         let servers = finder.servers();
@@ -160,19 +164,76 @@ impl Client {
     /// Returns the status of the server at this address, once the server has applied
     /// `min_revision`. With `digest`, the server also computes the digest of its state. Fails at
     /// once if the server cannot be reached.
+    ///
+    /// With [`any_server`](crate::ClientConfig::any_server), a configured server reports on the
+    /// others. That is only for admins, and works without `digest` and `min_revision` only.
     pub async fn server_status(
         &self,
         address: &str,
         digest: bool,
         min_revision: u64,
     ) -> Result<ServerStatus, Error> {
-        let server = self.inner.caller.finder.server_at(&address.parse()?);
+        if !digest && min_revision == 0 && self.is_excluded(address) {
+            return self.reported_status(address).await;
+        }
         let request = GetServerRequest {
             digest,
             min_revision,
         };
-        let plan = self.long_call_plan(CallTargetServers::One(server), false);
-        self.call_by_plan(&plan, request).await
+        self.call_by_plan(&self.plan_for_server(address)?, request)
+            .await
+    }
+
+    /// Asks any server for the status of the member at this address.
+    async fn reported_status(&self, address: &str) -> Result<ServerStatus, Error> {
+        let begun = Instant::now();
+        let reports = self.call(ListServersRequest {}).await?.servers;
+        let report = reports.into_iter().find(|report| {
+            let server = report.server.as_ref();
+            server.is_some_and(|server| server.client_address == address)
+        });
+        let problem = match report {
+            Some(report) => match report.status {
+                Some(status) => return Ok(status),
+                None => report.error,
+            },
+            None => "it is not a member of the cluster".to_owned(),
+        };
+        Err(Error::Unavailable(Unavailable {
+            obstacle: Obstacle::Unreachable,
+            tries: vec![FailedTry {
+                server: address.to_owned(),
+                problem,
+            }],
+            waited: begun.elapsed(),
+            outcome_unknown: false,
+        }))
+    }
+
+    /// Whether [`any_server`](crate::ClientConfig::any_server) keeps the client from this address.
+    fn is_excluded(&self, address: &str) -> bool {
+        let finder = &self.inner.caller.finder;
+        match address.parse() {
+            Ok(endpoint) => !finder.allows(&endpoint),
+            Err(_) => finder.allowed_servers().is_some(),
+        }
+    }
+
+    /// Returns the plan for a long call that only the server at this address can answer.
+    fn plan_for_server(&self, address: &str) -> Result<CallRoutingAndRetryPolicy, Error> {
+        if self.is_excluded(address) {
+            return Err(Error::Rejected(Rejected {
+                code: Code::FailedPrecondition,
+                reason: Reason::InvalidServer,
+                message: "this request goes to each server directly; connect to a server's client \
+                    port (7400 by default) with the cluster's CA, not to the public URL or a load \
+                    balancer"
+                    .to_owned(),
+                metadata: BTreeMap::new(),
+            }));
+        }
+        let server = self.inner.caller.finder.server_at(&address.parse()?);
+        Ok(self.long_call_plan(CallTargetServers::One(server), false))
     }
 
     /// Lets the server at this address send a test email. The response says whether its SMTP server
@@ -182,13 +243,12 @@ impl Client {
         address: &str,
         to: &str,
     ) -> Result<SendTestMailResponse, Error> {
-        let server = self.inner.caller.finder.server_at(&address.parse()?);
         let request = SendTestMailRequest {
             to: to.to_owned(),
             request_id: String::new(),
         };
-        let plan = self.long_call_plan(CallTargetServers::One(server), false);
-        self.call_by_plan(&plan, request).await
+        self.call_by_plan(&self.plan_for_server(address)?, request)
+            .await
     }
 
     /// Adds a server that was started with `--join` to the cluster. The server joins as a learner

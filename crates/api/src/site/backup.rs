@@ -108,6 +108,10 @@ impl Client {
     /// Lists the servers to ask for a backup, each only once: the followers, the leader, and then
     /// any other known server. Invalid addresses are skipped.
     async fn backup_servers(&self) -> Result<Vec<Endpoint>, Error> {
+        if let Some(servers) = self.inner.caller.finder.allowed_servers() {
+            let endpoints = servers.iter().map(|server| server.endpoint.clone());
+            return Ok(endpoints.collect());
+        }
         let view = self.cluster().await?;
         let mut servers: Vec<_> = view.servers.iter().collect();
         servers.sort_by_key(|server| server.id == view.leader_id);

@@ -155,6 +155,19 @@ impl LeaderFinder {
         voters.map(|endpoint| self.server_at(&endpoint)).collect()
     }
 
+    /// The only servers that the client may connect to, if it is limited to the configured ones.
+    /// Such a client may trust public CAs, which must not vouch for an address that a server names.
+    pub(crate) fn allowed_servers(&self) -> Option<&[Arc<ServerConnectionPool>]> {
+        // `refuse_if_not_leader` is false exactly if `ClientConfig::any_server` is set.
+        (!self.dialer.refuse_if_not_leader).then_some(self.seeds.as_slice())
+    }
+
+    /// Whether the client may connect to this address.
+    pub(crate) fn allows(&self, endpoint: &Endpoint) -> bool {
+        self.allowed_servers()
+            .is_none_or(|servers| servers.iter().any(|server| server.endpoint == *endpoint))
+    }
+
     /// Returns the server with this address. The client need not have known the server before.
     pub(crate) fn server_at(&self, endpoint: &Endpoint) -> Arc<ServerConnectionPool> {
         let servers = self.servers();
@@ -385,9 +398,7 @@ impl LeaderFinder {
 
     /// Replaces `servers` by the members in `view`, followed by the other configured servers.
     fn learn_members(&self, view: &ClusterView) {
-        // `refuse_if_not_leader` is false exactly if `ClientConfig::any_server` is set. The client
-        // then uses only the configured servers.
-        if !self.dialer.refuse_if_not_leader {
+        if self.allowed_servers().is_some() {
             return;
         }
         let mut servers: Vec<Arc<ServerConnectionPool>> = Vec::new();

@@ -4,7 +4,8 @@ use std::{pin::pin, time::Duration};
 
 use futures_util::{StreamExt, future::try_join_all};
 use quorid_api::{
-    AccountName, AddServerRequest, ClusterView, NewAccount, Read, ReplaceServerRequest,
+    AccountName, AddServerRequest, Client, ClientConfig, ClusterView, Error, NewAccount, Read,
+    Reason, ReplaceServerRequest,
 };
 use tokio::time::Instant;
 use tonic::Code;
@@ -464,4 +465,32 @@ async fn cluster_returns_the_newest_view_of_all_servers() {
     fake.outdate(1, no_member);
     let failed = fake.client([1]).cluster().await.unwrap_err().to_string();
     assert!(failed.contains("not a member of a cluster yet"), "{failed}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_server_connects_only_to_the_configured_servers() {
+    let fake = FakeCluster::start();
+    let config = ClientConfig {
+        any_server: true,
+        ..fake.config([3])
+    };
+    let client = Client::new(config).unwrap();
+
+    // Server 2 is the leader, and server 1 is the first follower.
+    assert_eq!(client.cluster().await.unwrap().answered_by, 3);
+    client.backup(Read::Stale).await.unwrap();
+    client.server_status(&address(3), true, 0).await.unwrap();
+    let other = address(1);
+    let errors = [
+        client.server_status(&other, true, 0).await.err(),
+        client.send_test_mail(&other, "ana@example.org").await.err(),
+    ];
+
+    for error in errors {
+        assert!(
+            matches!(&error, Some(Error::Rejected(why)) if why.reason == Reason::InvalidServer),
+            "{error:?}"
+        );
+    }
+    assert_eq!(fake.asked(), [3, 3]);
 }
