@@ -74,9 +74,9 @@ pub struct Authenticator<'a> {
 }
 
 impl Authenticator<'_> {
-    /// Whether the caller may begin another device login of the command line. Counts it if so.
-    pub(crate) fn try_admit_cli_device_login(self, caller: &Caller) -> bool {
-        self.state.try_admit(&self.state.cli_device_logins, caller)
+    /// Whether the caller may begin another device login of a public app. Counts it if so.
+    pub(crate) fn try_admit_device_login(self, caller: &Caller) -> bool {
+        self.state.try_admit(&self.state.device_logins, caller)
     }
 }
 
@@ -99,7 +99,7 @@ pub(crate) struct State {
     token_uses: TokenLastUseTimes,
     login_table: Arc<Mutex<LoginTable>>,
     password_resets: RateLimiter,
-    cli_device_logins: RateLimiter,
+    device_logins: RateLimiter,
 }
 
 impl State {
@@ -115,7 +115,7 @@ impl State {
             token_uses: TokenLastUseTimes::default(),
             login_table: Arc::default(),
             password_resets: RateLimiter::new(20, Duration::from_hours(24)),
-            cli_device_logins: RateLimiter::new(30, Duration::from_mins(10)),
+            device_logins: RateLimiter::new(30, Duration::from_mins(10)),
         }
     }
 

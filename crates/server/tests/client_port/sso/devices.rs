@@ -14,10 +14,14 @@ use crate::support::{TestServer, accounts, cluster};
 
 /// Adds the device flow to those of the app `cli`.
 pub(super) async fn allow_devices(testbed: &SsoTestbed) {
+    allow_devices_at(testbed, "cli").await;
+}
+
+async fn allow_devices_at(testbed: &SsoTestbed, app: &str) {
     let flows = ["authorization_code", "refresh_token", "device_code"];
     let request = UpdateAccountRequest {
         account: Some(Account {
-            name: "accounts/login:cli".to_owned(),
+            name: format!("accounts/login:{app}"),
             ..Account::default()
         }),
         edits: replacement("client_flow", &flows),
@@ -192,4 +196,24 @@ async fn after_an_upgrade_only_an_app_with_device_logins_keeps_the_flow() {
         .refresh(testbed.http(), &tokens["refresh_token"])
         .await;
     assert_eq!(status, 200, "{refreshed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_apps_that_do_not_authenticate_have_a_rate_limit() {
+    let testbed = SsoTestbed::start().await;
+    allow_devices(&testbed).await;
+    allow_devices_at(&testbed, "gitea").await;
+    for _ in 0..30 {
+        begin(&testbed).await;
+    }
+
+    let http = testbed.http();
+    let (_, public) = http
+        .post_as(&testbed.cli, "/oauth2/device", "scope=openid")
+        .await;
+    assert_eq!(public["error"], "slow_down");
+    let (status, confidential) = http
+        .post_as(&testbed.gitea, "/oauth2/device", "scope=openid")
+        .await;
+    assert_eq!(status, 200, "{confidential}");
 }

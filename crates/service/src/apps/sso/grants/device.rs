@@ -14,9 +14,7 @@ use parking_lot::Mutex;
 use quorid_directory::{
     AccountToken, NewTokenSpec, OauthAppGrant, ObjectSelector, ObjectView as _, Operation,
     PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    TokenSecretDigest,
-    cli_client::{self, find_client},
-    client::Flow,
+    TokenSecretDigest, cli_client::find_client, client::Flow,
 };
 use quorid_oidc::{
     ApiRequest, ChosenApi, DeviceLoginUserCode, OauthError, OauthErrorCode, OauthScopeSet,
@@ -106,9 +104,9 @@ impl Sso<'_> {
     ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
         let requested = ScopeRequest::new(app, request);
         let api = self.choose_login_api(app, Flow::DeviceCode, &requested.api_request)?;
-        // The built-in client has no secret, and admins cannot turn its device flow off.
+        // A public app does not authenticate, so anybody can cause this write.
         let authenticator = self.service.authenticator();
-        if app.id == cli_client::ID && !authenticator.try_admit_cli_device_login(caller) {
+        if app.registration.is_public && !authenticator.try_admit_device_login(caller) {
             let text = "Too many device logins from your IP address. Try again in ten minutes.";
             let error = OauthError::new(OauthErrorCode::SlowDown, text);
             return Err(GrantError::Protocol(error));
