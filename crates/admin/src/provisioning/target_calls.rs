@@ -10,6 +10,7 @@ use quorid_service::{
     provisioning::{State, check_secret, normalize_header},
     secret_fingerprint,
 };
+use tonic::Code;
 use zeroize::Zeroizing;
 
 use super::{ScimOptions, TargetSpec, calls::protocol, generate_webhook_secret, keeps_credential};
@@ -164,17 +165,26 @@ impl Call<'_> {
     ) -> CallResult<TargetWithSecret> {
         let protocol = protocol(&request.protocol)?;
         let secret = Secret::new(protocol, request.secret);
-        self.target(&request.app, &request.protocol).await?;
+        let target = self.target(&request.app, &request.protocol).await?.value;
         check_secret(protocol, &secret.text)
             .map_err(|why| CallError::invalid_setting("secret", why))?;
-        let control = Control::Secret(secret.text.to_string());
-        self.control(
-            request.app.clone(),
-            request.protocol.clone(),
-            control,
-            request.request_id,
-        )
-        .await?;
+        let mut control = proto::ControlReceiverRequest {
+            app: request.app.clone(),
+            protocol: request.protocol.clone(),
+            request_id: request.request_id,
+            control: Some(Control::Secret(secret.text.to_string())),
+            ..proto::ControlReceiverRequest::default()
+        };
+        if !request.etag.is_empty() {
+            if request.etag.trim_matches('"') != target.etag {
+                let why = "the target has changed since it was read; check its URL and try again";
+                return Err(Error::rejected(Code::Aborted, Reason::EtagMismatch, why).into());
+            }
+            // The rules check the URLs, in case another admin changes them right now.
+            control.expected_url = target.address;
+            control.expected_token_url = target.options.unwrap_or_default().token_address;
+        }
+        self.control_receiver(control).await?;
         let stored = self.target(&request.app, &request.protocol).await?;
         Ok(stored.map(|target| secret.into_response(target)))
     }

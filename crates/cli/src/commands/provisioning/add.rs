@@ -103,6 +103,7 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
         app: args.selection.app.name().to_string(),
         protocol: target.protocol.clone(),
         secret: read_secret(args.secret_file.as_deref())?,
+        etag: target.etag.clone(),
         ..SetTargetSecretRequest::default()
     };
     let generated = complete_secret(&request.protocol, &mut request.secret)?;
@@ -124,6 +125,7 @@ pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> Comma
         update_mask: Some(FieldMask {
             paths: vec!["header".to_owned()],
         }),
+        etag: stored.etag,
         ..UpdateTargetRequest::default()
     };
     let changed = context.client.call(request).await.map_err(failure)?;

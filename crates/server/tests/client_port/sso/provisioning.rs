@@ -6,9 +6,9 @@ use http::{Request, Response};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use quorid_api::proto::{
-    Attribute, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, Receiver,
-    control_receiver_request::Control, deliveries_client::DeliveriesClient,
-    groups_client::GroupsClient,
+    Attribute, ControlReceiverRequest, GetReceiptRequest, GetTargetRequest, ListReceiversRequest,
+    Receiver, SetTargetSecretRequest, control_receiver_request::Control,
+    deliveries_client::DeliveriesClient, groups_client::GroupsClient,
 };
 use serde_json::json;
 use tokio::{
@@ -117,4 +117,37 @@ async fn an_active_namesake_is_reported_and_not_confirmed() {
     })
     .await;
     assert_eq!(receipt(&testbed).await, [false]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secret_is_rejected_if_the_target_has_moved_since_it_was_read() {
+    let testbed = SsoTestbed::start().await;
+    let client = || DeliveriesClient::new(testbed.admin.clone());
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("an address");
+    let mut etags = Vec::new();
+    for path in ["old", "new"] {
+        let url = format!("http://{address}/{path}");
+        testbed.set("gitea", "scim_address", &url).await;
+        let request = GetTargetRequest {
+            app: "accounts/login:gitea".to_owned(),
+            protocol: "scim".to_owned(),
+        };
+        let target = client().get_target(request).await.expect("a target");
+        etags.push(target.into_inner().etag);
+    }
+
+    let mut errors = Vec::new();
+    for etag in etags {
+        let request = SetTargetSecretRequest {
+            app: "accounts/login:gitea".to_owned(),
+            protocol: "scim".to_owned(),
+            secret: "token".to_owned(),
+            etag,
+            ..SetTargetSecretRequest::default()
+        };
+        let result = client().set_target_secret(request).await;
+        errors.push(result.err().map(|status| status.code()));
+    }
+    assert_eq!(errors, [Some(tonic::Code::Aborted), None]);
 }
