@@ -9,6 +9,7 @@ use axum::{
     response::Response,
 };
 use http::{HeaderMap, HeaderValue};
+use quorid_api::IF_NOT_LEADER_HEADER;
 use quorid_frontend::{
     Frontend, caller_of,
     envelope::{EnvelopeError, RequestEnvelope},
@@ -18,7 +19,7 @@ use quorid_runtime::traces;
 use quorid_service::Interface;
 use tonic::{Code, Status};
 
-use crate::limits::deadline_max;
+use crate::{addresses, limits::deadline_max};
 
 use quorid_admin::{call::REVISION_HEADER, status};
 
@@ -94,10 +95,11 @@ pub(super) async fn wrap(
     }
 }
 
-/// Denies a call that has no valid credentials, even if its method needs none.
+/// Denies a call that has no valid credentials, even if its method needs none. Hides the servers'
+/// addresses from callers who cannot list the servers.
 pub(super) async fn require_login(
     State(frontend): State<Arc<Frontend>>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let caller = caller_of(request.headers(), request.extensions(), Interface::Api);
@@ -105,8 +107,17 @@ pub(super) async fn require_login(
         Ok(caller) => frontend.service.permissions().require_login(caller).await,
         Err(error) => Err(error),
     };
-    if let Err(error) = result {
-        return status::to_status(error).into_http();
+    let sees_addresses = match result {
+        Ok(caller) => frontend
+            .service
+            .permissions()
+            .may_read_configuration(&caller),
+        Err(error) => return status::to_status(error).into_http(),
+    };
+    if !sees_addresses {
+        request.extensions_mut().insert(addresses::Hidden);
+        // A follower must forward the call, because `NOT_LEADER` has the leader's address.
+        request.headers_mut().remove(IF_NOT_LEADER_HEADER);
     }
     next.run(request).await
 }

@@ -6,6 +6,7 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
+use futures_util::TryStreamExt as _;
 use prost::bytes::Bytes;
 use quorid_admin::methods::{UnaryMethod, unary_method};
 use quorid_api::{encoded::BytesCodec, proto::WatchClusterRequest};
@@ -17,6 +18,7 @@ use tonic_prost::ProstCodec;
 use tower::service_fn;
 
 use crate::{
+    addresses,
     limits::{self, MESSAGE_BYTES_MAX},
     requests,
 };
@@ -43,8 +45,15 @@ pub(super) async fn dispatch(State(frontend): State<Arc<Frontend>>, request: Req
             server.server_streaming(method, request).await
         }
         "/quorid.v1.Cluster/WatchCluster" => {
-            let method = service_fn(|_: tonic::Request<WatchClusterRequest>| {
-                ready(Ok(tonic::Response::new(cluster::watch_cluster(frontend))))
+            let method = service_fn(|request: tonic::Request<WatchClusterRequest>| {
+                let hides_addresses = request.extensions().get::<addresses::Hidden>().is_some();
+                let views = cluster::watch_cluster(frontend).map_ok(move |mut view| {
+                    if hides_addresses {
+                        addresses::hide(&mut view.servers);
+                    }
+                    view
+                });
+                ready(Ok(tonic::Response::new(views)))
             });
             let mut server = server(ProstCodec::default(), MESSAGE_BYTES_MAX);
             server.server_streaming(method, request).await
@@ -99,6 +108,10 @@ async fn call_unary(
     } else {
         caller.as_ref().map_err(Status::clone)?
     };
-    let response = method(Call::new(frontend, caller), request.into_inner()).await?;
+    let hides_addresses = request.extensions().get::<addresses::Hidden>().is_some();
+    let mut response = method(Call::new(frontend, caller), request.into_inner()).await?;
+    if hides_addresses {
+        response.value = addresses::hide_in_response(path, response.value);
+    }
     Ok(answer(response.value, response.revision))
 }

@@ -3,6 +3,7 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+mod addresses;
 mod call_middleware;
 mod dispatch;
 mod health;

@@ -197,7 +197,10 @@ class Cluster:
         self._viewed_at = time.monotonic()
         if self._any_server:
             return
-        members = {server.id: self._server_at(server.client_address) for server in view.servers}
+        # The HTTPS port shows the addresses only to admins.
+        members = {
+            server.id: self._server_at(server.client_address) for server in view.servers if server.client_address
+        }
         # The client may be unable to reach a member's address, so the configured servers remain in the list.
         self._servers = list(dict.fromkeys([*members.values(), *self._seeds]))
         leader = members.get(view.leader_id)

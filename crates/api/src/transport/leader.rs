@@ -327,7 +327,10 @@ impl LeaderFinder {
             return;
         }
         for server in &view.servers {
-            if let Err(error) = server.client_address.parse::<Endpoint>() {
+            // The HTTPS port shows the addresses only to admins.
+            if !server.client_address.is_empty()
+                && let Err(error) = server.client_address.parse::<Endpoint>()
+            {
                 let server = &server.name;
                 tracing::warn!(server, %error, "ignored a member with an invalid client address");
             }

@@ -72,6 +72,18 @@ impl Permissions<'_> {
         }
     }
 
+    /// Whether a caller from [`require_login`](Self::require_login) may read the configuration.
+    /// Unlike a denial, this is not audited.
+    pub fn may_read_configuration(self, caller: &Caller) -> bool {
+        let Some(principal) = &caller.principal else {
+            return caller.admin.is_some();
+        };
+        self.service.node.read().is_ok_and(|view| {
+            self.check_permission(caller, &view, principal, Action::ReadConfiguration)
+                .is_ok()
+        })
+    }
+
     /// Checks that the client may create users, before the server parses its file. Each line is
     /// authorized again when it is imported.
     pub async fn authorize_import(self, caller: &Caller) -> Result<Principal, ServiceError> {

@@ -44,9 +44,9 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResul
             CommandFailure::unavailable(Cause::NoLeader, why)
         }));
     };
-    let name = escape(&leader.name);
-    let address = escape(&leader.client_address);
-    let text = format!("{name} {address} (term {})", view.term);
+    // The HTTPS port shows the address only to admins.
+    let server = format!("{} {}", leader.name, leader.client_address);
+    let text = format!("{} (term {})", escape(server.trim_end()), view.term);
     let report = LeaderReport::new(&view, LeaderSource::Asked, None);
     context.out.result(&report, text)
 }
