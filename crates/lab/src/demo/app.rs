@@ -354,7 +354,7 @@ mod tests {
             Ok(("connection", SocketAddr::from((Ipv4Addr::LOCALHOST, 1)))),
         ]
         .into_iter();
-        let accept = || ready(results.next().unwrap());
+        let accept = || ready(results.next().expect("a result for each call"));
         assert_eq!(next_connection(accept).await, "connection");
     }
 
