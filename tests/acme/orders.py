@@ -61,13 +61,13 @@ def check_grpc(cluster: Cluster, ca: AcmeCa) -> None:
         command = [str(cluster.admin.program), *arguments]
         return subprocess.run(command, env=bare | {"QUORID_TOKEN": token}, capture_output=True, text=True, check=False)
 
-    backup = run(token, "backup", "--unencrypted", "-")
+    cluster.admin.run("service", "create", "setup")
+    cluster.admin.run("group", "create", "port-admins", "--set", "role=operator", "--member", "setup")
+    admin_token = cluster.admin.run("token", "create", "setup", "--scope", "write").strip()
+    backup = run(admin_token, "backup", "--unencrypted", "-")
     found = (backup.returncode, backup.stdout, "client port" in backup.stderr)
     expect("port 443 serves no backup", found, (4, "", True))
 
-    cluster.admin.run("user", "create", "root", "Root")
-    cluster.admin.run("group", "create", "port-admins", "--set", "grants_role=operator", "--set", "member=root")
-    admin_token = cluster.admin.run("token", "create", "root").strip()
     results = [run(value, "cluster", "leader") for value in (admin_token, token)]
     shown = [(result.returncode, cluster.leader().host in result.stdout) for result in results]
     expect("port 443 shows the servers' addresses only to admins", shown, [(0, True), (0, False)])
