@@ -2,7 +2,9 @@
 //! the user.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, OauthAppGrant, ZONE, cli_client, client::Flow};
+use quorid_directory::{
+    LoginRequirement, OauthAppGrant, ZONE, admin_api, cli_client, client::Flow,
+};
 use quorid_languages::Language;
 use quorid_oidc::{
     DeviceAuthorizationRequest, DeviceLoginUserCode, OauthScope, OauthScopeSet,
@@ -108,9 +110,11 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         None => {}
     }
     let is_submitted = request.is_post && login::passes_csrf_check(request, &visitor.csrf_token);
-    // Anybody can begin a login of the command line, and send an admin a link with its code. So the
-    // user must type that code (RFC 8628, section 5.4).
-    if device.app.id == cli_client::ID && !is_submitted {
+    // Anybody can begin a login of a public app, and send an admin a link with its code. So the
+    // user must type a code that can grant their roles (RFC 8628, section 5.4).
+    let grants_roles =
+        device.app.id == cli_client::ID || api_app.is_some_and(|api| api.id == admin_api::ID);
+    if grants_roles && device.app.registration.is_public && !is_submitted {
         return Ok(BrowserReply::Page(entry_page("")));
     }
     let values = [("app", device.app.registration.name.as_str())];

@@ -1,7 +1,7 @@
 //! Logins of devices without a browser (RFC 8628).
 
 use quorid_api::proto::{Account, RaiseLevelRequest, UpdateAccountRequest};
-use quorid_directory::FeatureLevel;
+use quorid_directory::{FeatureLevel, admin_api};
 use quorid_runtime::access::AccessMode;
 use quorid_server::config::ServerSettings;
 use serde_json::Value;
@@ -216,4 +216,25 @@ async fn only_apps_that_do_not_authenticate_have_a_rate_limit() {
         .post_as(&testbed.gitea, "/oauth2/device", "scope=openid")
         .await;
     assert_eq!(status, 200, "{confidential}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_link_cannot_fill_in_the_code_of_a_public_app_for_the_admin_api() {
+    let testbed = SsoTestbed::start().await;
+    allow_devices(&testbed).await;
+    testbed.set("cli", "calls_api", admin_api::NAME).await;
+    let (_, codes) = testbed
+        .http()
+        .post_as(&testbed.cli, "/oauth2/device", "scope=admin%3Aread")
+        .await;
+    let code = codes["user_code"].as_str().expect("a code");
+    let question = "Log in to cli on another device?";
+
+    let mut browser = testbed.browser_of_ana().await;
+    let link = format!("/device?user_code={code}");
+    let (_, page) = browser.open(&link).await.page();
+    assert!(!page.contains(question), "{page}");
+    let typed = [("user_code", code)];
+    let (_, page) = browser.press(&page, "Continue", &typed).await.page();
+    assert!(page.contains(question), "{page}");
 }
