@@ -2,17 +2,8 @@
 
 use std::fmt::Write as _;
 
+use prost_types::method_options::IdempotencyLevel;
 use protox::prost_reflect::{DescriptorPool, Kind, MethodDescriptor, Value};
-
-/// Beginnings of the names of methods that change nothing, although they have no GET route.
-const READS: [&str; 6] = [
-    "CheckPassword",
-    "Get",
-    "List",
-    "Preview",
-    "Test",
-    "Validate",
-];
 
 pub(crate) fn implementations(pool: &DescriptorPool) -> String {
     let mut source = String::new();
@@ -52,7 +43,14 @@ fn send(method: &MethodDescriptor) -> String {
     let routes = rule.get_field_by_name("route").expect("HttpRule has it");
     let route = routes.as_list().and_then(<[Value]>::first);
     let verb = route.and_then(|route| route.as_str()?.split(' ').next());
-    let is_read = verb == Some("GET") || READS.iter().any(|start| method.name().starts_with(start));
+    let level = options.get_field_by_name("idempotency_level");
+    let level = level.and_then(|level| level.as_enum_number());
+    let is_read = level == Some(i32::from(IdempotencyLevel::NoSideEffects));
+    assert!(
+        is_read || verb != Some("GET"),
+        "{} has a GET route, so it needs `option idempotency_level = NO_SIDE_EFFECTS`",
+        method.name()
+    );
     let has = |field| method.input().get_field_by_name(field).is_some();
 
     let call = if has("request_id") {

@@ -10,15 +10,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
+from google.protobuf.descriptor_pb2 import MethodOptions
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from quorid.v1 import json_pb2
 from quorid.v1._files import FILES
 from quorid.v1.requests_pb2 import ValidateRequest
-
-# Beginnings of the names of methods that change nothing, although they have no GET route.
-READS = ("CheckPassword", "Get", "List", "Preview", "Test", "Validate")
 
 
 @dataclass(frozen=True)
@@ -57,7 +55,8 @@ class Method:
 
     @property
     def is_read(self) -> bool:
-        return not self.has("request_id") and (self.verb == "GET" or self.descriptor.name.startswith(READS))
+        options: MethodOptions = self.descriptor.GetOptions()
+        return options.idempotency_level == MethodOptions.NO_SIDE_EFFECTS
 
     @property
     def is_repeatable(self) -> bool:
