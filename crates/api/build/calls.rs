@@ -51,12 +51,20 @@ fn send(method: &MethodDescriptor) -> String {
         "{} has a GET route, so it needs `option idempotency_level = NO_SIDE_EFFECTS`",
         method.name()
     );
+    let quick = pool
+        .get_extension_by_name("quorid.v1.quick")
+        .expect("json.proto defines it");
+    let is_quick = options.get_extension(&quick).as_bool() == Some(true);
     let has = |field| method.input().get_field_by_name(field).is_some();
 
-    let call = if has("request_id") {
+    let call = if has("request_id") && is_quick {
+        "write(self)"
+    } else if has("request_id") {
         "write_once(self)"
     } else if is_read && has("read") {
         "read_with(self.read, self)"
+    } else if is_read && is_quick {
+        "read(Read::Linearizable, self)"
     } else if is_read {
         "long_read(self)"
     } else if matches!(verb, Some("PUT" | "PATCH" | "DELETE")) {

@@ -58,7 +58,7 @@ class Calls:
     read: Read = Read.LINEARIZABLE
     """Consistency of the reads whose request does not set one."""
     quick: bool = False
-    """Whether the calls are known to be fast. Otherwise, only reads with a consistency have `attempt_timeout`."""
+    """Whether all calls have `attempt_timeout`. Otherwise, only quick methods and reads with a consistency do."""
 
     async def call(self, original: Message) -> Any:
         """Calls the method that takes this request, with the routing and retries that are right for it."""
@@ -70,7 +70,7 @@ class Calls:
         calls = self
         if method.http.bulk:
             calls = replace(calls, deadline=max(calls.deadline, BULK_DEADLINE))
-        if method.http.bulk or not (self.quick or has_consistency):
+        if method.http.bulk or not (self.quick or method.is_quick or has_consistency):
             calls = replace(calls, attempt_timeout=calls.deadline)
 
         if method.is_read:

@@ -59,6 +59,11 @@ class Method:
         return options.idempotency_level == MethodOptions.NO_SIDE_EFFECTS
 
     @property
+    def is_quick(self) -> bool:
+        options: Any = self.descriptor.GetOptions()
+        return bool(options.Extensions[json_pb2.quick])
+
+    @property
     def is_repeatable(self) -> bool:
         """Whether a retry after a lost response is harmless."""
         return self.is_read or self.has("request_id") or self.verb in ("PUT", "PATCH", "DELETE")
