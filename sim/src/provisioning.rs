@@ -11,8 +11,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, AddTimedMembers, Attribute, AttributeEdit, Client, Error, GroupName, MemberName,
-    NewAccount, NewGroup, Read, Reason, UpdateAccount, proto::control_receiver_request::Control,
+    AccountName, Attribute, AttributeEdit, Client, Error, GroupName, NewAccount, NewGroup, Read,
+    Reason, UpdateAccount,
+    proto::{AddTimedMembersRequest, control_receiver_request::Control},
 };
 use quorid_history::chance::SeededRandomGenerator;
 use tokio::time::{Instant, sleep};
@@ -124,15 +125,14 @@ impl Admin {
     }
 
     async fn add(&self, name: &str, seconds: Option<u32>) -> Result<(), Error> {
-        let members = AddTimedMembers {
-            group: GroupName::meant_by(GROUP),
-            etag: None,
-            add: vec![MemberName::Account(AccountName::meant_by(name))],
-            seconds,
-            reason: String::new(),
-            request_id: None,
+        let request = AddTimedMembersRequest {
+            name: GroupName::meant_by(GROUP).to_string(),
+            add: vec![AccountName::meant_by(name).to_string()],
+            seconds: seconds.unwrap_or_default(),
+            permanent: seconds.is_none(),
+            ..AddTimedMembersRequest::default()
         };
-        self.client.add_timed_members(members).await?;
+        self.client.call(request).await?;
         if seconds.is_some() {
             self.observer.count(TIMED);
         }

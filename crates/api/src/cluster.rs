@@ -1,4 +1,4 @@
-//! Calls about the cluster: members, leadership, settings, certificates and feature level.
+//! Calls about the cluster: members, leadership, settings and feature level.
 //!
 //! A *view* is what one server reports of the members, the term and the leader. A call's `plan` has
 //! its routing and time limits, and its `trail` records its failed tries. The last argument of
@@ -22,10 +22,9 @@ use crate::{
     client::request_id,
     proto::{
         AddServerRequest, ChangeSettingsRequest, ClusterView, GetClusterRequest, GetServerRequest,
-        GetSettingsRequest, ListRevocationsRequest, ListServersRequest, MoveServerRequest,
-        RaiseLevelRequest, RemoveServerRequest, ReplaceServerRequest, Revocation,
-        RevokeCertificatesRequest, SendTestMailRequest, SendTestMailResponse, Server, ServerStatus,
-        Setting, SettingChange, TransferLeadershipRequest,
+        GetSettingsRequest, ListServersRequest, MoveServerRequest, RaiseLevelRequest,
+        RemoveServerRequest, ReplaceServerRequest, SendTestMailRequest, SendTestMailResponse,
+        Server, ServerStatus, Setting, SettingChange, TransferLeadershipRequest,
     },
     transport::{
         retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
@@ -363,26 +362,6 @@ impl Client {
             request_id: request_id(request),
         };
         Ok(self.write(request).await?.settings)
-    }
-
-    /// Revokes the certificates of one holder that were issued until a given time. From then on,
-    /// every server refuses them. Returns all revocations.
-    pub async fn revoke_certificates(
-        &self,
-        revocation: Revocation,
-        request: Option<Uuid>,
-    ) -> Result<Vec<Revocation>, Error> {
-        let request = RevokeCertificatesRequest {
-            revocation: Some(revocation),
-            request_id: request_id(request),
-        };
-        Ok(self.write(request).await?.revocations)
-    }
-
-    /// Returns all revocations of certificates.
-    pub async fn revocations(&self) -> Result<Vec<Revocation>, Error> {
-        let answer = self.read(Read::Linearizable, ListRevocationsRequest {});
-        Ok(answer.await?.revocations)
     }
 
     /// Raises the feature level of the directory. All servers must support the new level. `None`

@@ -1,7 +1,6 @@
 //! API calls about groups, and their parameters.
 
 mod memberships;
-pub(crate) mod requests;
 
 use std::fmt;
 
@@ -13,8 +12,7 @@ use crate::{
     client::{pages, request_id},
     proto::{
         ChangeMembersRequest, CreateGroupRequest, DeleteGroupRequest, GetGroupRequest, Group,
-        ListGroupsRequest, ListGroupsResponse, ListMembersRequest, ListMembersResponse, Member,
-        UpdateGroupRequest,
+        ListGroupsRequest, Member, UpdateGroupRequest,
     },
 };
 
@@ -123,23 +121,6 @@ pub struct ChangeMembers {
     pub request_id: Option<Uuid>,
 }
 
-/// Request for [`Client::add_timed_members`].
-#[derive(Clone, Debug)]
-pub struct AddTimedMembers {
-    /// The group to change.
-    pub group: GroupName,
-    /// Expected etag of the group, as in [`ChangeMembers`].
-    pub etag: Option<String>,
-    /// Accounts and groups. Those that are members already get the new expiry.
-    pub add: Vec<MemberName>,
-    /// Length of the memberships. `None` makes them permanent.
-    pub seconds: Option<u32>,
-    /// One line for the history. It may be empty.
-    pub reason: String,
-    /// Request id, as in [`ChangeMembers`].
-    pub request_id: Option<Uuid>,
-}
-
 /// Parameters for the deletion of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteGroup {
@@ -169,49 +150,18 @@ impl Client {
         self.read(read, request).await
     }
 
-    /// Returns one page of groups in the order of their names. `page_size`: maximum number of
-    /// groups, 0 for the server's default. `page_token`: `next_page_token` of the previous page,
-    /// empty for the first page.
-    pub async fn list_groups(
-        &self,
-        page_size: u32,
-        page_token: &str,
-        read: Read,
-    ) -> Result<ListGroupsResponse, Error> {
-        let request = ListGroupsRequest {
-            page_size: page_size.try_into().unwrap_or(i32::MAX),
-            page_token: page_token.to_owned(),
-            read: Some(self.read_options(read)),
-        };
-        self.read(read, request).await
-    }
-
     /// Streams all groups that the client may see, in the order of their names. The stream reads
     /// page by page, with the client's deadline for each page, and ends at the first error.
     pub fn groups(&self, read: Read) -> impl Stream<Item = Result<Group, Error>> + Send + use<> {
-        pages(self.clone(), move |client, token| async move {
-            let page = client.list_groups(0, &token, read).await?;
+        pages(self.clone(), move |client, page_token| async move {
+            let request = ListGroupsRequest {
+                page_size: 0,
+                page_token,
+                read: Some(client.read_options(read)),
+            };
+            let page = client.read(read, request).await?;
             Ok((page.groups, page.next_page_token))
         })
-    }
-
-    /// Returns one page of the direct members of a group: accounts by id, then groups by id.
-    /// `page_size` and `page_token` work as in [`list_groups`](Self::list_groups).
-    pub async fn list_members(
-        &self,
-        group: &GroupName,
-        page_size: u32,
-        page_token: &str,
-        read: Read,
-    ) -> Result<ListMembersResponse, Error> {
-        let request = ListMembersRequest {
-            name: group.to_string(),
-            page_size: page_size.try_into().unwrap_or(i32::MAX),
-            page_token: page_token.to_owned(),
-            read: Some(self.read_options(read)),
-            only: Vec::new(),
-        };
-        self.read(read, request).await
     }
 
     /// Streams the direct members of a group. The stream reads page by page, with the client's
@@ -305,21 +255,6 @@ impl Client {
             remove: names(&change.remove),
             request_id: request_id(change.request_id),
             source: source.to_owned(),
-        };
-        self.write(request).await
-    }
-
-    /// Adds members to a group until a time, or makes their memberships permanent. Supports [dry
-    /// runs](Self::dry_run).
-    pub async fn add_timed_members(&self, change: AddTimedMembers) -> Result<Group, Error> {
-        let request = crate::proto::AddTimedMembersRequest {
-            name: change.group.to_string(),
-            etag: change.etag.unwrap_or_default(),
-            add: names(&change.add),
-            seconds: change.seconds.unwrap_or_default(),
-            permanent: change.seconds.is_none(),
-            reason: change.reason,
-            request_id: request_id(change.request_id),
         };
         self.write(request).await
     }

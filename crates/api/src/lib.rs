@@ -81,11 +81,9 @@ pub use cluster::invitations::InvalidToken;
 pub use config::{ClientConfig, OnDelay};
 pub use error::{Error, FailedTry, InvalidServer, Obstacle, Rejected, Unavailable};
 pub use groups::{
-    AddTimedMembers, ChangeMembers, DeleteGroup, GroupName, MemberChanges, MemberName, NewGroup,
-    UpdateGroup,
+    ChangeMembers, DeleteGroup, GroupName, MemberChanges, MemberName, NewGroup, UpdateGroup,
 };
 pub use history::changes::{ChangesBatch, HistoryOf, Since};
-pub use model::NewAttribute;
 pub use proto::{
     Account, AccountInvitation, AccountKinds, AddServerRequest, Attribute, AttributeChange,
     AttributeDefinition, AttributeEdit, Change, ChangeSsoRequest, ClusterView, CountLoginsResponse,

@@ -65,18 +65,7 @@ impl Client {
         self.write(request).await
     }
 
-    /// Lets the leader send a request that changes nothing at a target. The inner error says why
-    /// that has failed. Only for admins.
-    pub async fn test_receiver(
-        &self,
-        app: &AccountName,
-        protocol: &str,
-    ) -> Result<Result<(), String>, Error> {
-        let error = self.examine_receiver(app, protocol).await?.error;
-        Ok(if error.is_empty() { Ok(()) } else { Err(error) })
-    }
-
-    /// Like [`test_receiver`](Self::test_receiver), but returns the full result of the test.
+    /// Lets the leader send a request that changes nothing at a target. Only for admins.
     pub async fn examine_receiver(
         &self,
         app: &AccountName,

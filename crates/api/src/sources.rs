@@ -8,8 +8,7 @@ use std::time::Duration;
 use crate::{
     Client, Error, Read,
     proto::{
-        ListSourcesRequest, RecordFileSyncRequest, RemoveSourceRequest, SetSourceRequest, Source,
-        SourceList, SourceRun, SyncSourceRequest,
+        ListSourcesRequest, RecordFileSyncRequest, SetSourceRequest, Source, SourceList, SourceRun,
     },
 };
 
@@ -25,29 +24,9 @@ impl Client {
             .sources)
     }
 
-    /// Lists the sources, and the enabled users of this one who have no stored password.
-    pub async fn unstored_passwords(&self, source: &str) -> Result<SourceList, Error> {
-        let unstored_of = source.to_owned();
-        self.read(Read::Linearizable, ListSourcesRequest { unstored_of })
-            .await
-    }
-
     /// Creates a source or replaces its settings, after the leader has tested them.
     pub async fn set_source(&self, request: SetSourceRequest) -> Result<SourceList, Error> {
         self.long_write(request).await
-    }
-
-    /// Removes a source, if it exists. Its users, groups and holds stay.
-    pub async fn remove_source(&self, name: &str) -> Result<(), Error> {
-        let request = RemoveSourceRequest {
-            name: name.to_owned(),
-        };
-        self.write_without_id(request).await.map(drop)
-    }
-
-    /// Asks the leader to sync an LDAP source, and returns the number of the request.
-    pub async fn request_sync(&self, request: SyncSourceRequest) -> Result<u64, Error> {
-        Ok(self.write_without_id(request).await?.request)
     }
 
     /// Waits for the result of a request, however long the sync takes and also across a failover.

@@ -9,7 +9,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
     Account, AccountKinds, AccountName, Attribute, Client, DeleteAccount, DeleteGroup, Group,
     GroupName, HistoryOf, Read,
-    proto::{ReferencedAccount, deleted_object::Object},
+    proto::{ListDeletedRequest, ReferencedAccount, deleted_object::Object},
 };
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, MANAGED_BY, Schema, SchemaAttribute, app::App,
@@ -132,29 +132,31 @@ pub(super) struct DeletedObject {
 impl DeletedObject {
     /// Reads the deleted groups and services.
     pub(super) async fn read(client: &Client) -> Result<Vec<Self>> {
-        let all = client
-            .deleted(Read::Linearizable)
-            .try_filter_map(|deleted| async move {
-                let (kind, id, name, attributes) = match deleted.object {
-                    Some(Object::Group(group)) => {
-                        (Kind::Group, group.id, group.group_name, group.attributes)
-                    }
-                    Some(Object::Account(account)) if account.kind == SERVICE => (
-                        Kind::Service,
-                        account.id,
-                        account.login_name,
-                        account.attributes,
-                    ),
-                    Some(Object::Account(_)) | None => return Ok(None),
-                };
-                let stored = StoredObject {
-                    id,
-                    etag: String::new(),
-                    name,
-                    attributes,
-                };
-                Ok(Some(Self { kind, stored }))
-            });
+        let request = ListDeletedRequest {
+            read: Some(client.read_options(Read::Linearizable)),
+            ..ListDeletedRequest::default()
+        };
+        let all = client.list(request).try_filter_map(|deleted| async move {
+            let (kind, id, name, attributes) = match deleted.object {
+                Some(Object::Group(group)) => {
+                    (Kind::Group, group.id, group.group_name, group.attributes)
+                }
+                Some(Object::Account(account)) if account.kind == SERVICE => (
+                    Kind::Service,
+                    account.id,
+                    account.login_name,
+                    account.attributes,
+                ),
+                Some(Object::Account(_)) | None => return Ok(None),
+            };
+            let stored = StoredObject {
+                id,
+                etag: String::new(),
+                name,
+                attributes,
+            };
+            Ok(Some(Self { kind, stored }))
+        });
         Ok(all.boxed().try_collect().await?)
     }
 }

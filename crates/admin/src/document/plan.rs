@@ -451,7 +451,7 @@ impl<'a> Plan<'a> {
                 let edits = self.without_references(object.edits(&self.schema, stored));
                 object.send(client, stored, edits).await?;
                 if let Some(request) = step.secrets.addition(&object.name, object.secret.as_ref()) {
-                    client.import_client_secret_with(request).await?;
+                    client.import_client_secret(request).await?;
                 }
                 step.secrets.revoke_outdated(client).await
             };

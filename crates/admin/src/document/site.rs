@@ -10,9 +10,8 @@ mod sources;
 use std::{collections::BTreeSet, slice};
 
 use quorid_api::{
-    AttributeDefinition, ChangeSsoRequest, Client, NewAttribute, Setting, SettingChange,
-    SsoConfiguration,
-    proto::{self, ChangeSiteRequest, SetSourceRequest},
+    AttributeDefinition, ChangeSsoRequest, Client, Setting, SettingChange, SsoConfiguration,
+    proto::{self, AddAttributeRequest, ChangeSiteRequest, SetSourceRequest},
 };
 use quorid_directory::{AttributeNumber, Schema, SiteText};
 
@@ -63,9 +62,9 @@ impl Step {
             Request::Site(change) => client.change_site((**change).clone()).await.map(drop),
             Request::Source(source) => client.set_source((**source).clone()).await.map(drop),
             Request::Attribute(attribute) => client
-                .add_attribute(NewAttribute {
-                    attribute: attribute.clone(),
-                    request_id: None,
+                .call(AddAttributeRequest {
+                    attribute: Some(attribute.clone()),
+                    ..AddAttributeRequest::default()
                 })
                 .await
                 .map(drop),

@@ -22,6 +22,7 @@ use std::{
 use parking_lot::Mutex;
 use quorid_api::{
     Account, AccountName, Attribute, Client, Error as ApiError, NewAccount, Password, Read, Reason,
+    proto::{ImportCredentialsRequest, import_credentials_request::Person},
 };
 use quorid_directory::{AttributeSyntax, FORMER_SUBJECT, Schema};
 use quorid_formats::{
@@ -368,8 +369,12 @@ impl AccountImporter {
                         fields.push("credentials".to_owned());
                         if !self.client.is_dry_run() {
                             let name = AccountName::meant_by(&account.id);
-                            let values = credentials.values.clone();
-                            account = self.client.import_credentials(&name, values).await?;
+                            let request = ImportCredentialsRequest {
+                                person: Some(Person::Account(name.to_string())),
+                                credentials: Some(credentials.values.clone()),
+                                ..ImportCredentialsRequest::default()
+                            };
+                            account = self.client.call(request).await?;
                         }
                     }
                     if fields.is_empty() {

@@ -17,7 +17,7 @@ use std::{collections::BTreeMap, sync::Arc, time::SystemTime};
 
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
-use quorid_api::{AttributeDefinition, Client, NewAttribute, Read};
+use quorid_api::{AttributeDefinition, Client, Read, proto::AddAttributeRequest};
 use quorid_directory::{DirectorySetting, KEYCLOAK_SOURCE};
 use quorid_formats::{
     columns::ImportColumnRules,
@@ -397,11 +397,11 @@ async fn add_attributes(
         if dry_run {
             available.remove(keycloak_name);
         } else {
-            let new = NewAttribute {
-                attribute,
-                request_id: None,
+            let request = AddAttributeRequest {
+                attribute: Some(attribute),
+                ..AddAttributeRequest::default()
             };
-            import.client.add_attribute(new).await?;
+            import.client.call(request).await?;
         }
     }
     Ok(available)

@@ -6,7 +6,9 @@ use std::mem;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
     Account, AccountName, Client, Code, INVITATIONS_MAX, PasswordChange, Read, UpdateAccount,
-    proto::{AccountInvitation, InvitationResult, SecondFactor},
+    proto::{
+        AccountInvitation, InvitationResult, ListFactorsRequest, ResetFactorsRequest, SecondFactor,
+    },
 };
 use quorid_directory::{LoginBlock, MAIL, SECOND_FACTORS, SecondFactorKind};
 use quorid_oidc::OidcIssuerUrl;
@@ -80,9 +82,11 @@ impl StrandedUsers {
         let passkey = SecondFactorKind::Passkey.as_str();
         let filter = format!("{}={passkey}", names.by_number(SECOND_FACTORS));
         let with_factors = |account: Account| async move {
-            let factors = client
-                .list_factors(&AccountName::meant_by(&account.id), Read::Linearizable)
-                .await?;
+            let request = ListFactorsRequest {
+                account: AccountName::meant_by(&account.id).to_string(),
+                read: Some(client.read_options(Read::Linearizable)),
+            };
+            let factors = client.call(request).await?;
             Ok((account, factors))
         };
         let passkey_users = client.accounts_where(&filter, Read::Linearizable);
@@ -291,7 +295,12 @@ impl LockedOutUser {
             };
             client.update_account(change).await?;
         }
-        client.reset_factors_to_reinvite(&account[0], None).await?;
+        let request = ResetFactorsRequest {
+            account: account[0].to_string(),
+            reinvite: true,
+            ..ResetFactorsRequest::default()
+        };
+        client.call(request).await?;
         // The passkeys are gone, so a later run would not find this user. A failure is therefore
         // returned as `NotSent`, which names the user.
         let why = match client.send_invitations(&account, RESEND, None).await {

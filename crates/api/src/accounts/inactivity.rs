@@ -1,16 +1,11 @@
-//! Last logins, and inactive accounts.
-
-use std::time::Duration;
+//! Lists accounts with their last logins.
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 
 use crate::{
     AccountName, Client, Error, Read, Reason,
     client::pages,
-    proto::{
-        Account, AccountKinds, ListAccountsRequest, ListDormantAccountsRequest,
-        ListDormantAccountsResponse,
-    },
+    proto::{Account, AccountKinds, ListAccountsRequest},
 };
 
 /// Number of last logins that are requested at once from a server of version 0.5.
@@ -51,16 +46,5 @@ impl Client {
             found => account.last_login_day = found?.last_login_day,
         }
         Ok(account)
-    }
-
-    /// Lists the users who have not logged in for the duration `after`. `None` uses the setting
-    /// `dormant_after`.
-    pub async fn list_dormant_accounts(
-        &self,
-        after: Option<Duration>,
-    ) -> Result<ListDormantAccountsResponse, Error> {
-        let after_ms = u64::try_from(after.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
-        self.read(Read::Linearizable, ListDormantAccountsRequest { after_ms })
-            .await
     }
 }

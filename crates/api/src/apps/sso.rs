@@ -2,9 +2,7 @@
 
 use crate::{
     Client, Error, Read,
-    proto::{
-        ChangeSsoRequest, ClaimsPreview, GetSsoRequest, PreviewClaimsRequest, SsoConfiguration,
-    },
+    proto::{ChangeSsoRequest, GetSsoRequest, SsoConfiguration},
 };
 
 impl Client {
@@ -19,14 +17,5 @@ impl Client {
     pub async fn change_sso(&self, change: ChangeSsoRequest) -> Result<SsoConfiguration, Error> {
         // The server may have to generate a signing key, which can take seconds.
         self.long_write(change).await
-    }
-
-    /// Returns the claims that an account would get from an app, or why it would get no tokens.
-    /// Issues no token. Only for admins.
-    pub async fn preview_claims(
-        &self,
-        request: PreviewClaimsRequest,
-    ) -> Result<ClaimsPreview, Error> {
-        self.read(Read::Linearizable, request).await
     }
 }

@@ -3,7 +3,7 @@
 //! A *link* connects a user to their identity at an upstream identity provider.
 
 use crate::{
-    Account, AccountName, Client, Error, NewAccount,
+    Account, Client, Error, NewAccount,
     client::creation,
     proto::{
         ImportClientSecretRequest, ImportCredentialsRequest, ImportedCredentials,
@@ -31,40 +31,9 @@ impl Client {
         self.write(request).await
     }
 
-    /// Gives a user second factors and links. The factors replace those of earlier imports.
-    pub async fn import_credentials(
-        &self,
-        account: &AccountName,
-        credentials: ImportedCredentials,
-    ) -> Result<Account, Error> {
-        let request = ImportCredentialsRequest {
-            person: Some(Person::Account(account.to_string())),
-            credentials: Some(credentials),
-            request_id: String::new(),
-        };
-        self.write(request).await
-    }
-
-    /// Gives an app a client secret of at least 32 random characters. Succeeds if the app has it
-    /// already.
+    /// Gives an app a client secret. Succeeds if the app has it already, so unlike
+    /// [`call`](Self::call), this retries after a lost response.
     pub async fn import_client_secret(
-        &self,
-        app: &AccountName,
-        secret: &str,
-        label: &str,
-    ) -> Result<(), Error> {
-        let request = ImportClientSecretRequest {
-            account: app.to_string(),
-            secret: secret.to_owned(),
-            label: label.to_owned(),
-            ..ImportClientSecretRequest::default()
-        };
-        self.import_client_secret_with(request).await
-    }
-
-    /// Like [`import_client_secret`](Self::import_client_secret), for a secret that expires or is
-    /// short.
-    pub async fn import_client_secret_with(
         &self,
         request: ImportClientSecretRequest,
     ) -> Result<(), Error> {

@@ -3,29 +3,12 @@
 use futures_util::Stream;
 
 use crate::{
-    AccountName, Client, Error, Read,
+    Client, Error, Read,
     client::pages,
-    proto::{
-        CountLoginsRequest, CountLoginsResponse, ListAllLoginsRequest, ListAllLoginsResponse,
-        ListLoginsRequest, ListLoginsResponse,
-    },
+    proto::{CountLoginsRequest, CountLoginsResponse, ListAllLoginsRequest, ListAllLoginsResponse},
 };
 
 impl Client {
-    /// Returns the recent successful and failed logins of an account, at all servers that answer.
-    /// For the account itself, and for those who may read its history or set its password.
-    pub async fn list_logins(
-        &self,
-        account: &AccountName,
-        read: Read,
-    ) -> Result<ListLoginsResponse, Error> {
-        let request = ListLoginsRequest {
-            account: account.to_string(),
-            read: Some(self.read_options(read)),
-        };
-        self.read(read, request).await
-    }
-
     /// Streams the pages of the recent logins of all accounts. For auditors, user managers and
     /// admins.
     pub fn all_logins(

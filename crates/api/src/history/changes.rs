@@ -1,18 +1,16 @@
-//! Calls that read, revert and stream changes of the directory.
+//! Calls that read and stream changes of the directory.
 
 use std::{fmt, sync::Arc};
 
 use futures_util::{Stream, stream};
 use tokio::time::{self, Instant};
 use tonic::Streaming;
-use uuid::Uuid;
 
 use crate::{
     AccountName, Client, Error, GroupName, Read,
     proto::{
-        Change, GetChangeRequest, ListChangesRequest, ListChangesResponse, ListHistoryRequest,
-        ListHistoryResponse, RevertChangeRequest, WatchChangesRequest, WatchChangesResponse,
-        changes_client::ChangesClient,
+        Change, ListChangesRequest, ListChangesResponse, ListHistoryRequest, ListHistoryResponse,
+        WatchChangesRequest, WatchChangesResponse, changes_client::ChangesClient,
     },
     transport::{
         attempt_limits::AttemptLimits, backoff::RetryBackoff, failure::CallTryFailure,
@@ -91,29 +89,6 @@ impl Client {
             read: Some(self.read_options(read)),
         };
         self.read(read, request).await
-    }
-
-    /// Returns the change that was made at one revision.
-    pub async fn get_change(&self, revision: u64, read: Read) -> Result<Change, Error> {
-        let request = GetChangeRequest {
-            revision,
-            read: Some(self.read_options(read)),
-        };
-        self.read(read, request).await
-    }
-
-    /// Reverts the change that was made at a revision, unless a later change conflicts. Returns the
-    /// new change.
-    pub async fn revert_change(
-        &self,
-        revision: u64,
-        request_id: Option<Uuid>,
-    ) -> Result<Change, Error> {
-        let request = RevertChangeRequest {
-            revision,
-            request_id: crate::client::request_id(request_id),
-        };
-        self.write(request).await
     }
 
     /// Returns one page of the changes of an account or group, newest first. `page_size`: maximum

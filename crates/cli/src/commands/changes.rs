@@ -14,7 +14,7 @@ use quorid_admin::{
 use quorid_api::{
     AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
     proto::{
-        ListHistoryResponse, TokenChange,
+        ListHistoryResponse, RevertChangeRequest, TokenChange,
         change::{Done, Password},
     },
 };
@@ -85,7 +85,11 @@ pub(crate) struct RevertChangeArgs {
 }
 
 pub(crate) async fn revert(args: RevertChangeArgs, context: &Context) -> CommandResult {
-    let change = context.client.revert_change(args.revision, None).await?;
+    let request = RevertChangeRequest {
+        revision: args.revision,
+        ..RevertChangeRequest::default()
+    };
+    let change = context.client.call(request).await?;
     context.out.result(&Json(&change), to_text_block(&change))
 }
 

@@ -8,7 +8,10 @@ use futures_util::TryStreamExt as _;
 use quorid_admin::json::Json;
 use quorid_api::{
     AccountName, Client, DeletedObject, Error, GroupName, HistoryOf, Read, Reason, ReservedName,
-    proto::{deleted_object, restore_response},
+    proto::{
+        FreeNameRequest, ListDeletedRequest, ListReservedNamesRequest, deleted_object,
+        restore_response,
+    },
 };
 
 use crate::{
@@ -123,7 +126,11 @@ pub(crate) async fn purge(args: PurgeObjectArgs, context: &Context) -> CommandRe
 
 pub(crate) async fn free_name(args: ReleaseArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
-    context.client.free_name(name, None).await?;
+    let request = FreeNameRequest {
+        login_name: name.clone(),
+        ..FreeNameRequest::default()
+    };
+    context.client.call(request).await?;
     context.report("freed", name, format!("freed {name}"))
 }
 
@@ -148,7 +155,11 @@ async fn with_account_or_group<T>(
 
 /// Prints the deleted accounts and groups that can be restored, one per line.
 pub(crate) async fn list(read: Read, context: &Context) -> CommandResult {
-    let mut objects = pin!(context.client.deleted(read));
+    let request = ListDeletedRequest {
+        read: Some(context.client.read_options(read)),
+        ..ListDeletedRequest::default()
+    };
+    let mut objects = pin!(context.client.list(request));
     while let Some(deleted) = objects.try_next().await? {
         context
             .out
@@ -173,7 +184,11 @@ fn describe_deleted(deleted: &DeletedObject) -> String {
 
 /// Prints the reserved usernames, one per line.
 pub(crate) async fn list_reserved(read: Read, context: &Context) -> CommandResult {
-    let mut names = pin!(context.client.reserved_names(read));
+    let request = ListReservedNamesRequest {
+        read: Some(context.client.read_options(read)),
+        ..ListReservedNamesRequest::default()
+    };
+    let mut names = pin!(context.client.list(request));
     while let Some(name) = names.try_next().await? {
         context
             .out

@@ -10,8 +10,8 @@ use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
 use quorid_admin::authentication::requirement::{Scope, Warnings};
 use quorid_api::{
-    AccountName, AddTimedMembers, AttributeEdit, ChangeMembers, DeleteGroup, Error, GroupName,
-    MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
+    AccountName, AttributeEdit, ChangeMembers, DeleteGroup, Error, GroupName, MemberChanges,
+    MemberName, NewGroup, Read, Reason, UpdateGroup, proto::AddTimedMembersRequest,
 };
 
 use crate::{
@@ -356,17 +356,18 @@ async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
     if args.seconds.is_none() && !args.permanent {
         return change_members(args.members, add, Vec::new(), context).await;
     }
-    let change = AddTimedMembers {
-        group: GroupName::meant_by(&args.members.group_name),
-        etag: args.members.options.etag,
-        add,
-        seconds: args.seconds,
+    let request = AddTimedMembersRequest {
+        name: GroupName::meant_by(&args.members.group_name).to_string(),
+        etag: args.members.options.etag.unwrap_or_default(),
+        add: add.iter().map(ToString::to_string).collect(),
+        seconds: args.seconds.unwrap_or_default(),
+        permanent: args.seconds.is_none(),
         reason: args.reason.unwrap_or_default(),
-        request_id: None,
+        ..AddTimedMembersRequest::default()
     };
     let printer = Printer::new(Read::Linearizable, context).await?;
     let client = context.client(args.members.options.dry_run);
-    printer.group(client.add_timed_members(change).await?, None)
+    printer.group(client.call(request).await?, None)
 }
 
 async fn change_members(

@@ -8,6 +8,10 @@ mod selection;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use quorid_api::{
+    AccountName,
+    proto::{CancelInvitationsRequest, ListInvitationsRequest},
+};
 
 use crate::shared::{
     consistency::ConsistencyOptions,
@@ -134,7 +138,12 @@ async fn list(args: ListArgs, context: &Context) -> CommandResult {
         ],
     );
     printed.await?;
-    let counts = client.invitation_counts(read).await?;
+    let request = ListInvitationsRequest {
+        page_size: 1,
+        read: Some(client.read_options(read)),
+        ..ListInvitationsRequest::default()
+    };
+    let counts = client.call(request).await?.counts.unwrap_or_default();
     context.out.note(&format!(
         "{} waiting, {} deferred, {} sent, {} failed, {} accepted",
         counts.waiting, counts.deferred, counts.sent, counts.failed, counts.answered
@@ -146,7 +155,13 @@ async fn cancel(args: CancelArgs, context: &Context) -> CommandResult {
     let client = context.client(args.dry_run);
     let is_named = args.selection.is_named();
     let accounts = args.selection.accounts(context).await?;
-    let cancel = async |chunk| client.cancel_invitations(chunk, None).await;
+    let cancel = async |chunk: &[AccountName]| {
+        let request = CancelInvitationsRequest {
+            accounts: chunk.iter().map(ToString::to_string).collect(),
+            ..CancelInvitationsRequest::default()
+        };
+        client.call(request).await.map(|response| response.results)
+    };
     let tally = Tally::run_batches(&accounts, is_named, context, cancel).await?;
     let count = tally.accounts.len();
     let skipped = &tally.skipped;

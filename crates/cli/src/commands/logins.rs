@@ -4,7 +4,8 @@ use clap::Args;
 use futures_util::TryStreamExt as _;
 use quorid_admin::json::Json;
 use quorid_api::{
-    CountLoginsResponse, ListLoginsResponse, LoginEntry, proto::ListAllLoginsResponse,
+    CountLoginsResponse, ListLoginsResponse, LoginEntry,
+    proto::{ListAllLoginsResponse, ListLoginsRequest},
 };
 use quorid_lab::table::TextTable;
 
@@ -50,8 +51,11 @@ pub(crate) async fn run(args: LoginsArgs, context: &Context) -> CommandResult {
         return show_hours(&context.client.count_logins().await?, context);
     };
     let read = args.read.read(context)?;
-    let account = context.user_at(account, read).await?;
-    show_logins(&context.client.list_logins(&account, read).await?, context)
+    let request = ListLoginsRequest {
+        account: context.user_at(account, read).await?.to_string(),
+        read: Some(context.client.read_options(read)),
+    };
+    show_logins(&context.client.call(request).await?, context)
 }
 
 fn show_logins(response: &ListLoginsResponse, context: &Context) -> CommandResult {

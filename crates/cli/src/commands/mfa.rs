@@ -6,7 +6,10 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use quorid_admin::json::{self, Json};
-use quorid_api::{ListFactorsResponse, NewPasswordLink};
+use quorid_api::{
+    ListFactorsResponse, NewPasswordLink,
+    proto::{ListFactorsRequest, ResetFactorsRequest},
+};
 use quorid_lab::table::TextTable;
 
 use crate::commands::user::password_link;
@@ -106,7 +109,11 @@ impl MfaCommand {
 async fn list(args: ListFactorsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let account = context.user_at(&args.account, read).await?;
-    let response = context.client.list_factors(&account, read).await?;
+    let request = ListFactorsRequest {
+        account: account.to_string(),
+        read: Some(context.client.read_options(read)),
+    };
+    let response = context.client.call(request).await?;
     context.show(&Json(&response), factors_text(&response))
 }
 
@@ -151,7 +158,11 @@ fn factors_text(response: &ListFactorsResponse) -> String {
 async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
     let client = context.client(args.dry_run);
     let account = context.user(&args.account).await?;
-    let reset = client.reset_factors(&account, None).await?;
+    let request = ResetFactorsRequest {
+        account: account.to_string(),
+        ..ResetFactorsRequest::default()
+    };
+    let reset = client.call(request).await?;
     if !reset.mail_error.is_empty() {
         let name = &reset.login_name;
         let why = &reset.mail_error;

@@ -9,7 +9,10 @@ use clap::{Args, Subcommand};
 use quorid_admin::providers::find;
 use quorid_api::{
     Read,
-    proto::{CreateProviderRequest, DeleteProviderRequest, UpdateProviderRequest},
+    proto::{
+        CreateProviderRequest, DeleteProviderRequest, ListProviderLinksRequest,
+        RemoveProviderLinkRequest, TestProviderRequest, UpdateProviderRequest,
+    },
 };
 use quorid_service::providers::{Preset, untestable_reason};
 use serde_json::json;
@@ -132,8 +135,11 @@ impl ProviderCommand {
 async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
     let provider = find(&name, &context.client).await?;
     let settings = provider.settings.unwrap_or_default();
-    let tested = context.client.test_provider(&name).await?;
-    tested.map_err(|why| CommandFailure::check_failed(Cause::ProviderFailed, why))?;
+    let request = TestProviderRequest { name: name.clone() };
+    let error = context.client.call(request).await?.error;
+    if !error.is_empty() {
+        return Err(CommandFailure::check_failed(Cause::ProviderFailed, error));
+    }
     let preset = Preset::parse(&settings.preset).unwrap_or_default();
     let untestable = untestable_reason(preset, &settings.keys);
     let result = match untestable {
@@ -168,7 +174,11 @@ async fn unlink(args: UnlinkArgs, context: &Context) -> CommandResult {
     let client = &context.client;
     let account = context.user(&user.login_name).await?;
     let name = escape(&user.login_name);
-    let links = client.provider_links(&account, Read::Linearizable).await?;
+    let request = ListProviderLinksRequest {
+        account: account.to_string(),
+        read: Some(client.read_options(Read::Linearizable)),
+    };
+    let links = client.call(request).await?.links;
     // A link to a deleted provider has an empty name, which an empty argument must not match.
     let is_named = |key: &str| !provider.is_empty() && key.eq_ignore_ascii_case(&provider);
     let link = links
@@ -179,8 +189,11 @@ async fn unlink(args: UnlinkArgs, context: &Context) -> CommandResult {
         let failure = CommandFailure::not_found(Cause::NoProvider, why);
         return Err(failure.hint(format!("quorid provider links {name}")));
     };
-    let provider_id = &link.provider_id;
-    client.remove_provider_link(&account, provider_id).await?;
+    let request = RemoveProviderLinkRequest {
+        account: account.to_string(),
+        provider_id: link.provider_id.clone(),
+    };
+    client.call(request).await?;
     let text = format!("unlinked {name} from {provider}, and revoked the user's sessions");
     context.report("unlinked", &user.login_name, text)
 }

@@ -9,7 +9,7 @@ use quorid_admin::{
     json::{Json, terms::standard_role},
     model::{names::Names, schema::AttributeSpec},
 };
-use quorid_api::{AttributeDefinition, NewAttribute, Read};
+use quorid_api::{AttributeDefinition, Read, proto::AddAttributeRequest};
 use quorid_directory::Schema;
 use quorid_lab::table::TextColumn;
 
@@ -55,11 +55,11 @@ impl SchemaCliCommand {
 }
 
 async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
-    let new = NewAttribute {
-        attribute: (&args).into(),
-        request_id: None,
+    let request = AddAttributeRequest {
+        attribute: Some((&args).into()),
+        ..AddAttributeRequest::default()
     };
-    let added = context.client.add_attribute(new).await?;
+    let added = context.client.call(request).await?;
     // The new attribute has the default name of a built-in one, which then gets another name.
     if Schema::builtin().by_name(&added.name).is_ok() {
         let names = Names::read(&context.client, Read::Session).await?;

@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 
 use quorid_api::{
     AccountName, AttributeEdit, Client, Credentials, GroupName, Password, PasswordChange,
-    UpdateAccount,
+    UpdateAccount, proto::RequestMembershipRequest,
 };
 
 use super::commands::CliRunner;
@@ -68,13 +68,12 @@ async fn request_access(cluster: &Testbed, admin: &Client) -> LabResult {
         login_name: REQUESTER.to_owned(),
         password,
     });
-    let group = GroupName::meant_by("Analytics");
-    Client::new(config)?
-        .request_membership(
-            &group,
-            "I need the sales dashboards for the quarterly review",
-        )
-        .await?;
+    let request = RequestMembershipRequest {
+        name: GroupName::meant_by("Analytics").to_string(),
+        reason: "I need the sales dashboards for the quarterly review".to_owned(),
+        ..RequestMembershipRequest::default()
+    };
+    Client::new(config)?.call(request).await?;
     change(PasswordChange::Remove).await?;
     Ok(())
 }

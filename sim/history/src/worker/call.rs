@@ -2,8 +2,9 @@
 
 use quorid_api::{
     AccountName, Attribute, AttributeDefinition, AttributeEdit, ChangeMembers, Client,
-    DeleteAccount, DeleteGroup, Error, GroupName, HistoryOf, MemberName, NewAccount, NewAttribute,
-    NewGroup, PasswordChange, Read, SettingChange, UpdateAccount, proto::restore_response,
+    DeleteAccount, DeleteGroup, Error, GroupName, HistoryOf, MemberName, NewAccount, NewGroup,
+    PasswordChange, Read, SettingChange, UpdateAccount,
+    proto::{AddAttributeRequest, FreeNameRequest, ListMembersRequest, restore_response},
 };
 use uuid::Uuid;
 
@@ -104,12 +105,12 @@ impl TestClientRequestSender {
                     syntax: "line".to_owned(),
                     ..AttributeDefinition::default()
                 };
-                let new = NewAttribute {
-                    attribute: definition,
-                    request_id: Some(request.uuid()),
+                let new = AddAttributeRequest {
+                    attribute: Some(definition),
+                    request_id: request.uuid().to_string(),
                 };
                 self.client
-                    .add_attribute(new)
+                    .call(new)
                     .await
                     .map(|_| TestClientSuccessResponse::Directory)
             }
@@ -132,7 +133,10 @@ impl TestClientRequestSender {
                 purged.map(|()| TestClientSuccessResponse::Deleted)
             }
             TestClientRequest::FreeName { request, name } => {
-                let freed = self.client.free_name(&name.spelled, Some(request.uuid()));
+                let freed = self.client.call(FreeNameRequest {
+                    login_name: name.spelled.clone(),
+                    request_id: request.uuid().to_string(),
+                });
                 freed.await.map(|()| TestClientSuccessResponse::Directory)
             }
             TestClientRequest::ChangeRetention {
@@ -222,9 +226,12 @@ impl TestClientRequestSender {
                 group_told(self.client.change_members(change).await)
             }
             TestClientRequest::ListMembers { group, freshness } => {
-                let name = GroupName::Name(group.as_str().to_owned());
-                let read = self.read(*freshness);
-                let page = self.client.list_members(&name, 0, "", read).await?;
+                let request = ListMembersRequest {
+                    name: GroupName::Name(group.as_str().to_owned()).to_string(),
+                    read: Some(self.client.read_options(self.read(*freshness))),
+                    ..ListMembersRequest::default()
+                };
+                let page = self.client.call(request).await?;
                 let members = page.members.into_iter().map(|member| member.id);
                 Ok(TestClientSuccessResponse::Members(members.collect()))
             }

@@ -129,7 +129,7 @@ impl Migration<'_> {
             // The API takes 0 for a secret that never expires.
             request.lifetime_s = lifetime_s.unwrap_or(0);
             request.allow_short = self.options.allows_short_secrets;
-            client.import_client_secret_with(request).await?;
+            client.import_client_secret(request).await?;
         }
         Ok(changes)
     }

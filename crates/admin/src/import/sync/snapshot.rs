@@ -7,7 +7,10 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use prost::Message as _;
-use quorid_api::{Account, Client, Read, proto::deleted_object::Object};
+use quorid_api::{
+    Account, Client, Read,
+    proto::{ListDeletedRequest, deleted_object::Object},
+};
 use quorid_directory::{
     AttributeNumber, DISABLED, FORMER_SUBJECT, HOLDS, MAIL, MANAGED_BY, MIGRATED_STATE,
 };
@@ -64,7 +67,11 @@ impl Snapshot {
         while let Some(account) = accounts.try_next().await? {
             snapshot.insert(writer, account);
         }
-        let mut deleted = pin!(client.deleted(Read::Linearizable));
+        let request = ListDeletedRequest {
+            read: Some(client.read_options(Read::Linearizable)),
+            ..ListDeletedRequest::default()
+        };
+        let mut deleted = pin!(client.list(request));
         while let Some(deleted) = deleted.try_next().await? {
             let Some(Object::Account(account)) = deleted.object else {
                 continue;

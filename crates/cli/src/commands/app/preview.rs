@@ -69,7 +69,7 @@ pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
         scope: args.scope.unwrap_or_default(),
         resource: args.resource.unwrap_or_default(),
     };
-    let answer = context.client.preview_claims(request).await?;
+    let answer = context.client.call(request).await?;
     let preview = Preview {
         name: app.login_name,
         login_name: account.login_name,

@@ -6,7 +6,10 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-use quorid_api::{Revocation, pem, proto::revocation::Holder};
+use quorid_api::{
+    Revocation, pem,
+    proto::{ListRevocationsRequest, RevokeCertificatesRequest, revocation::Holder},
+};
 use quorid_lab::table::TextTable;
 use quorid_net::tls;
 use serde_json::json;
@@ -86,13 +89,17 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
                 holder: Some(role.holder(name)),
                 issued_until_ms,
             };
-            let revoked = context.client.revoke_certificates(revocation, None).await?;
+            let request = RevokeCertificatesRequest {
+                revocation: Some(revocation),
+                ..RevokeCertificatesRequest::default()
+            };
+            let revoked = context.client.call(request).await?;
             wait_for_next_second(issued_until_ms).await;
             revoked
         }
-        (_, _) => context.client.revocations().await?,
+        (_, _) => context.client.call(ListRevocationsRequest {}).await?,
     };
-    show(&revoked, context)
+    show(&revoked.revocations, context)
 }
 
 /// Waits until the clock has left the second of `revoked_ms`. Certificate issue times are whole

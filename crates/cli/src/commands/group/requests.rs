@@ -2,7 +2,13 @@
 
 use clap::Args;
 use quorid_admin::json::Json;
-use quorid_api::GroupName;
+use quorid_api::{
+    GroupName,
+    proto::{
+        AnswerRequestRequest, ListMembershipRequestsRequest, RequestMembershipRequest,
+        WithdrawRequestRequest,
+    },
+};
 use quorid_lab::table::TextTable;
 
 use crate::shared::{
@@ -44,40 +50,53 @@ pub(crate) struct AnswerArgs {
 
 pub(super) async fn request(args: RequestArgs, context: &Context) -> CommandResult {
     let name = &args.group_name;
-    let client = &context.client;
-    let group = GroupName::meant_by(name);
-    client.request_membership(&group, &args.reason).await?;
+    let request = RequestMembershipRequest {
+        name: GroupName::meant_by(name).to_string(),
+        reason: args.reason,
+        ..RequestMembershipRequest::default()
+    };
+    context.client.call(request).await?;
     context.report("requested", name, format!("requested membership in {name}"))
 }
 
 pub(super) async fn withdraw(args: WithdrawArgs, context: &Context) -> CommandResult {
     let name = &args.group_name;
-    let group = GroupName::meant_by(name);
-    context.client.withdraw_request(&group).await?;
+    let request = WithdrawRequestRequest {
+        name: GroupName::meant_by(name).to_string(),
+        ..WithdrawRequestRequest::default()
+    };
+    context.client.call(request).await?;
     let text = format!("withdrew the request for {name}");
     context.report("withdrawn", name, text)
 }
 
 pub(super) async fn approve(args: AnswerArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
-    let group = GroupName::meant_by(&args.group_name);
-    let user = context.user(name).await?;
-    context.client.approve_request(&group, &user).await?;
+    answer(&args, true, context).await?;
     let text = format!("{name} is a member of {}", args.group_name);
     context.report("approved", name, text)
 }
 
 pub(super) async fn deny(args: AnswerArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
-    let group = GroupName::meant_by(&args.group_name);
-    let user = context.user(name).await?;
-    context.client.refuse_request(&group, &user).await?;
+    answer(&args, false, context).await?;
     context.report("refused", name, format!("denied the request from {name}"))
 }
 
+async fn answer(args: &AnswerArgs, approve: bool, context: &Context) -> CommandResult {
+    let request = AnswerRequestRequest {
+        name: GroupName::meant_by(&args.group_name).to_string(),
+        account: context.user(&args.login_name).await?.to_string(),
+        approve,
+        ..AnswerRequestRequest::default()
+    };
+    Ok(context.client.call(request).await?)
+}
+
 pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
-    let read = read.read(context)?;
-    let listed = context.client.membership_requests(read).await?;
+    let read = Some(context.client.read_options(read.read(context)?));
+    let request = ListMembershipRequestsRequest { read };
+    let listed = context.client.call(request).await?;
     if listed.has_more {
         let warning = "only the oldest requests are shown; approve or deny them to see the rest";
         context.out.warn(warning);

@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use indicatif::{ProgressBar, ProgressStyle};
-use quorid_api::{AccountName, Read};
+use quorid_api::{AccountName, Read, proto::ListInvitationsRequest};
 use quorid_directory::InvitationStage;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
@@ -68,10 +68,14 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
             .collect();
         // Sort the batch by stage. A deferred email, which the servers will retry, goes to the back
         // of `pending`, so that it does not hold up the others.
-        let invitations = context.client.invitations_of(&batch, Read::Linearizable);
+        let request = ListInvitationsRequest {
+            accounts: batch.iter().map(ToString::to_string).collect(),
+            read: Some(context.client.read_options(Read::Linearizable)),
+            ..ListInvitationsRequest::default()
+        };
         let mut queued = Vec::new();
         let mut deferral = None;
-        for invitation in invitations.await? {
+        for invitation in context.client.call(request).await?.invitations {
             let account = AccountName::meant_by(&invitation.account_id);
             match InvitationStage::parse_unanswered(&invitation.state) {
                 Some(InvitationStage::Waiting) => queued.push(account),

@@ -11,7 +11,7 @@ mod secrets;
 use std::time::Duration;
 
 use clap::Args;
-use quorid_api::{Client, Revocation};
+use quorid_api::{Client, Revocation, proto::ListRevocationsRequest};
 use quorid_lab::interrupted;
 use quorid_net::{certs::CertPaths, named_server::NamedServer};
 use tokio::time::Instant;
@@ -193,8 +193,8 @@ impl Operator<'_> {
         // Reconcile the members, then check the setup. An error in `status` is returned only at the
         // end, so that neither step blocks the other.
         let status = members.reconcile(&args.name, &servers, &view).await;
-        if let Ok(revoked) = session.client.revocations().await {
-            self.revoked = revoked;
+        if let Ok(revoked) = session.client.call(ListRevocationsRequest {}).await {
+            self.revoked = revoked.revocations;
         }
         let check = match &mut session.last_setup {
             Some(check) if check.checked_at.elapsed() < SETUP_INTERVAL => check,

@@ -4,7 +4,7 @@ use std::pin::pin;
 
 use futures_util::TryStreamExt as _;
 use quorid_admin::{json::Json, model::names::Names, providers::find};
-use quorid_api::{Provider, Read};
+use quorid_api::{Provider, Read, proto::ListProviderLinksRequest};
 use quorid_directory::{CONFIRMED_LOGIN_NAME, SSH_PUBLIC_KEY};
 
 use super::{NameArgs, UserArgs};
@@ -76,10 +76,12 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
 }
 
 pub(super) async fn links(args: UserArgs, context: &Context) -> CommandResult {
-    let user = context.user(&args.login_name).await?;
-    let links = context.client.provider_links(&user, Read::Linearizable);
-    context.out.messages(
-        &links.await?,
-        &["provider", "label", "usable", "provider_id"],
-    )
+    let request = ListProviderLinksRequest {
+        account: context.user(&args.login_name).await?.to_string(),
+        read: Some(context.client.read_options(Read::Linearizable)),
+    };
+    let links = context.client.call(request).await?.links;
+    context
+        .out
+        .messages(&links, &["provider", "label", "usable", "provider_id"])
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use quorid_admin::json::Json;
+use quorid_api::proto::ListDormantAccountsRequest;
 use quorid_lab::table::TextTable;
 
 use crate::shared::{
@@ -27,7 +28,10 @@ pub(crate) struct InactiveArgs {
 }
 
 pub(super) async fn run(args: InactiveArgs, context: &Context) -> CommandResult {
-    let report = context.client.list_dormant_accounts(args.after).await?;
+    let after = args.after.unwrap_or_default();
+    let after_ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX);
+    let request = ListDormantAccountsRequest { after_ms };
+    let report = context.client.call(request).await?;
     if report.after_ms == 0 {
         return Err(CommandFailure::usage(
             "the dormant_after setting is 0, so no user counts as inactive",

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
-use quorid_api::{AccountName, NewPasswordLink, Read, proto::CreatePasswordLinkResponse};
+use quorid_api::{
+    AccountName, NewPasswordLink, Read,
+    proto::{CreatePasswordLinkResponse, ListFactorsRequest},
+};
 use serde_json::json;
 
 use crate::{
@@ -91,8 +94,11 @@ pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> Comm
 /// Notes that the link is not enough to log in if the user has an MFA method. Errors are ignored,
 /// because the link has already been created and this is only advice.
 async fn note_if_mfa_required(user: &AccountName, context: &Context) {
-    let listed = context.client.list_factors(user, Read::Linearizable).await;
-    if let Ok(listed) = listed
+    let request = ListFactorsRequest {
+        account: user.to_string(),
+        read: Some(context.client.read_options(Read::Linearizable)),
+    };
+    if let Ok(listed) = context.client.call(request).await
         && !listed.factors.is_empty()
     {
         let name = listed.login_name;

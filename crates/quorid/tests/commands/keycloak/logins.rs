@@ -3,7 +3,13 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
-use quorid_api::{AccountName, Client, Code, Credentials, Error, proto::ImportedCredentials};
+use quorid_api::{
+    AccountName, Client, Code, Credentials, Error,
+    proto::{
+        ImportClientSecretRequest, ImportCredentialsRequest, ImportedCredentials,
+        import_credentials_request::Person,
+    },
+};
 use quorid_factors::{TestAuthenticator, TotpSeed};
 use quorid_test_support::{
     ISSUER,
@@ -200,11 +206,19 @@ async fn only_admins_import_credentials() {
         ..ImportedCredentials::default()
     };
     let [ana, app] = ["ana", "other"].map(AccountName::meant_by);
+    let factors = ImportCredentialsRequest {
+        person: Some(Person::Account(ana.to_string())),
+        credentials: Some(credentials),
+        ..ImportCredentialsRequest::default()
+    };
+    let secret = ImportClientSecretRequest {
+        account: app.to_string(),
+        secret: CLIENT_SECRET.to_uppercase(),
+        ..ImportClientSecretRequest::default()
+    };
     for result in [
-        client.import_credentials(&ana, credentials).await.map(drop),
-        client
-            .import_client_secret(&app, &CLIENT_SECRET.to_uppercase(), "")
-            .await,
+        client.call(factors).await.map(drop),
+        client.import_client_secret(secret).await,
     ] {
         assert!(
             matches!(&result, Err(Error::Rejected(why)) if why.code == Code::PermissionDenied),

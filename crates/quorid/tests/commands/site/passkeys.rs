@@ -1,6 +1,6 @@
 //! Tests of users whose passkeys are lost, or belong to a former name.
 
-use quorid_api::AccountName;
+use quorid_api::{AccountName, proto::ResetFactorsRequest};
 use quorid_factors::TestAuthenticator;
 use quorid_test_support::{
     ISSUER,
@@ -204,8 +204,12 @@ async fn a_reset_of_passkeys_that_still_work_is_never_silent() {
     let email = directory.set_email().await;
     let client = directory.cluster.admin().expect("a client");
     for name in ["ana", "ben"] {
-        let account = AccountName::meant_by(name);
-        let reset = client.reset_factors_to_reinvite(&account, None).await;
+        let request = ResetFactorsRequest {
+            account: AccountName::meant_by(name).to_string(),
+            reinvite: true,
+            ..ResetFactorsRequest::default()
+        };
+        let reset = client.call(request).await;
         assert!(reset.expect("reset").mail_sent, "{name}");
     }
     let emails = email.wait_for(2).await;
