@@ -15,7 +15,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid whoami
 
-Fails with exit code 4 if there are no valid credentials.";
+Fails with exit code 4 if there are no valid credentials, or 2 if no server is configured either.";
 
 pub(crate) async fn run(_: NoArgs, context: &Context) -> CommandResult {
     if !context.is_authenticated {

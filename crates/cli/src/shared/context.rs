@@ -111,7 +111,7 @@ impl Context {
             None => settings.clone(),
         };
         if settings.servers.is_empty() {
-            let why = "no server configured";
+            let why = "you are not logged in, and no server is configured";
             let failure = missing_setting(settings, why, "servers", "127.0.0.1:7400");
             // Without a CA either, nothing is configured yet, so also explain how to get started.
             return Err(match settings.ca {

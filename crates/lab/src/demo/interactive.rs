@@ -86,6 +86,12 @@ pub(super) async fn run(
             &addresses.app,
             out,
         )?;
+        let ca = quoted(&cluster.authority().to_string_lossy());
+        print_address(
+            "To run commands as that user instead, log in from a terminal without the variables:",
+            &format!("quorid login {} --ca {ca}", addresses.issuer),
+            out,
+        )?;
         print_ldap(&cluster, out)?;
     }
     // The addresses are printed first, so that nobody waits for the sample data.
