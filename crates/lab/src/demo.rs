@@ -60,7 +60,7 @@ pub struct DemoCommandArgs {
     /// Keep the cluster's certificates, data and logs in this directory [default: a temporary one]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Who can look up and create accounts: `closed` requires a login or an admin certificate,
+    /// Access to lookups and account creation: `closed` requires a login or an admin certificate,
     /// `open` allows anyone [default: closed, or as configured in --dir]
     #[arg(long, value_enum)]
     access: Option<AccessMode>,

@@ -181,6 +181,33 @@ impl Object {
         }
         fields
     }
+
+    /// The fields with the option `ui`, in the order of help texts and forms: first those without a
+    /// section, then each section where its first field is declared, and "Advanced" last.
+    pub fn ui_fields(&self) -> Vec<&Field> {
+        let declared = self.keyed_fields().into_iter();
+        let declared: Vec<_> = declared
+            .filter_map(|field| Some((field, field.ui.as_ref()?)))
+            .collect();
+        let mut fields = declared.clone();
+        fields.sort_by_key(|(field, ui)| {
+            let section = declared
+                .iter()
+                .position(|(_, other)| other.section == ui.section);
+            let is_moved = !ui.after.is_empty();
+            let key = if is_moved { &ui.after } else { &field.key };
+            let position = declared.iter().position(|(other, _)| other.key == *key);
+            let is_advanced = ui.section == "Advanced";
+            (
+                !ui.section.is_empty(),
+                is_advanced,
+                section,
+                position,
+                is_moved,
+            )
+        });
+        fields.into_iter().map(|(field, _)| field).collect()
+    }
 }
 
 impl Field {

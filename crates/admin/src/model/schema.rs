@@ -32,10 +32,10 @@ pub struct AttributeSpec {
     /// Object types that can have the attribute
     #[arg(long, value_enum, value_delimiter = ',', default_value = "accounts")]
     of: Vec<Holders>,
-    /// Who can change the attribute: owner, manager or admin
+    /// Permission needed to change the attribute: owner, manager or admin
     #[arg(long, value_name = "WHO", default_value = "manager")]
     changed_by: String,
-    /// Who can read the attribute in a closed directory: everyone (anyone who can log in) or staff
+    /// Readers of the attribute in a closed directory: everyone (anyone who can log in) or staff
     #[arg(long, value_name = "WHO", default_value = "everyone")]
     read_by: String,
 }

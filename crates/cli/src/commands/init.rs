@@ -85,8 +85,8 @@ pub(crate) struct InitClusterArgs {
     /// [default with --url: this host's IP address]
     #[arg(long = "host", value_name = "HOST", required_unless_present_any = ["url", "from_backup"])]
     hosts: Vec<String>,
-    /// Who can look up and create accounts: `open` allows anyone, `closed` allows only admins and
-    /// logged-in users
+    /// Permission to look up and create accounts: `open` allows anyone, `closed` allows only admins
+    /// and logged-in users
     #[arg(long, value_enum, default_value_t)]
     access: AccessMode,
     /// Raft timeout preset. Choose by the round-trip time between servers: `lan` up to 30 ms,

@@ -159,7 +159,7 @@ settings! {
         /// [default: 30]
         #[arg(long, with_env(), value_name = "N")]
         pub certificate_warning_days: Option<u64>,
-        /// Who can read the directory and create accounts: `closed` requires a login or an admin
+        /// Access to the directory and to account creation: `closed` requires a login or an admin
         /// certificate, `open` allows anyone [default: closed]
         #[arg(long, with_env(), value_enum)]
         pub access: Option<AccessMode>,

@@ -30,7 +30,7 @@ impl MessageForm {
     pub(crate) fn new<M: ApiMessage>(message: &M, submission: Option<&FormValues>) -> Self {
         let stored = json::to_value(message);
         let mut inputs = Vec::new();
-        for field in Object::cached::<M>().keyed_fields() {
+        for field in Object::cached::<M>().ui_fields() {
             if let Some(ui) = &field.ui
                 && !ui.no_form
                 && field.count != Count::Map
@@ -47,10 +47,6 @@ impl MessageForm {
                 });
             }
         }
-        // The common inputs come first, and then each section where its first field is declared.
-        let mut sections = vec![""];
-        sections.extend(inputs.iter().map(|input| input.section));
-        inputs.sort_by_key(|input| sections.iter().position(|name| *name == input.section));
         Self(inputs)
     }
 
@@ -67,12 +63,6 @@ impl MessageForm {
     /// Removes all inputs but one.
     pub(crate) fn keep_only(&mut self, key: &str) {
         self.0.retain(|input| input.field.key == key);
-    }
-
-    /// Moves an input behind another one of its section.
-    pub(crate) fn move_after(&mut self, key: &str, previous: &str) {
-        let input = self.0.remove(self.position(key));
-        self.0.insert(self.position(previous) + 1, input);
     }
 
     fn position(&self, key: &str) -> usize {

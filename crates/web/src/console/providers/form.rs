@@ -89,7 +89,6 @@ pub(super) fn adjust(inputs: &mut MessageForm, preset: Preset) {
         inputs.input(key).help(help);
     }
     inputs.input("issuer").require();
-    inputs.move_after("client_secret", "client_id");
     let quirks = Quirk::ALL.map(|quirk| (quirk.as_str(), quirk.effect()));
     inputs
         .input("quirks")

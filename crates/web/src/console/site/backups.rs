@@ -194,7 +194,6 @@ fn fields(mut inputs: MessageForm, has_secret: bool, generate_key: bool) -> Vec<
         ("instance", "instance, on EC2"),
         ("web-identity", "web-identity, on Kubernetes"),
     ]));
-    inputs.move_after("secret", "access_key");
     site::explain_secret(inputs.input("secret"), has_secret);
     let mut fields = inputs.into_fields();
     let keys = fields.iter().position(|field| field.name == "recipients");

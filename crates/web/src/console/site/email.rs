@@ -125,8 +125,6 @@ fn adjust(inputs: &mut MessageForm, has_secret: bool) {
         ("implicit", "TLS, as on port 465"),
         ("none", "none, for a relay on each server's host"),
     ]));
-    inputs.move_after("tls", "server");
-    inputs.move_after("secret", "user");
     site::explain_secret(inputs.input("secret"), has_secret);
 }
 

@@ -63,7 +63,6 @@ async fn answer(
     if stored.ldap.is_some() {
         every.help("Time between syncs, such as 30m or 6h. The default is 15 minutes.");
         inputs.input("urls").require();
-        inputs.move_after("bind_password", "bind_dn");
         site::explain_secret(inputs.input("bind_password"), has_secret);
         inputs.input("store_passwords").help(
             "Stores a password hash, which is used only after the source is removed. You can then \
