@@ -309,7 +309,7 @@ impl CliCommand {
             Self::Completions(args) => {
                 local(&outer, None, |_| completions::run(&args, definition()))
             }
-            Self::ManPages(args) => local(&outer, None, |_| man_pages::run(&args, definition())),
+            Self::ManPages(args) => local(&outer, None, |_| man_pages::run(&args, &definition())),
         }
     }
 }

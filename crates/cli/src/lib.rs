@@ -47,20 +47,25 @@ pub(crate) struct QuoridCommandLine {
     command: CliCommand,
 }
 
-/// Definition of all commands and their options.
+/// Description of all commands and their options, for help texts, manual pages and completions. It
+/// takes long to build, and is not for parsing.
 pub fn command() -> clap::Command {
     help::arranged(QuoridCommandLine::command())
 }
 
+/// Arguments of the program, without its name.
+fn words() -> Vec<String> {
+    let words = env::args_os().skip(1);
+    words
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect()
+}
+
 fn parse() -> Result<QuoridCommandLine, clap::Error> {
-    let mut cli = command();
+    let mut cli = QuoridCommandLine::command();
     let matches = cli.try_get_matches_from_mut(env::args_os());
     let mut matches = matches.map_err(|mut error| {
-        let words = env::args_os().skip(1);
-        let words: Vec<_> = words
-            .map(|word| word.to_string_lossy().into_owned())
-            .collect();
-        suggestions::explain(&mut error, &cli, &words);
+        suggestions::explain(&mut error, &mut cli, &words());
         error
     })?;
     QuoridCommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut cli))
@@ -81,18 +86,20 @@ pub fn main() -> ExitCode {
 fn usage(error: &clap::Error) -> ExitCode {
     let shows_help = matches!(
         error.kind(),
-        ErrorKind::DisplayHelp
-            | ErrorKind::DisplayVersion
-            | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
     );
-    if shows_help || !is_json_requested() {
+    if shows_help || !error.use_stderr() || !is_json_requested() {
+        let text = if shows_help {
+            help::render(suggestions::find_command(&command(), &words()).0)
+        } else {
+            clarify_number_error(&error.render().ansi().to_string())
+        };
         // An error of writing the help text or the message is ignored, because it cannot be
         // reported anywhere.
         if !error.use_stderr() {
-            let _ = error.print();
+            let _ = write!(anstream::stdout(), "{text}");
             return ExitCode::SUCCESS;
         }
-        let text = clarify_number_error(&error.render().ansi().to_string());
         let _ = write!(anstream::stderr(), "{text}");
         return ExitCode::from(CliExitCode::Usage as u8);
     }

@@ -2,7 +2,7 @@
 //! missing quotes.
 
 use clap::{
-    Command, Error,
+    Arg, Command, Error,
     builder::StyledStr,
     error::{ContextKind, ContextValue, ErrorKind},
 };
@@ -128,7 +128,7 @@ fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
 
 /// Adds suggestions to the error of an invalid command line. `words` are the arguments of the
 /// program.
-pub(crate) fn explain(error: &mut Error, cli: &Command, words: &[String]) {
+pub(crate) fn explain(error: &mut Error, cli: &mut Command, words: &[String]) {
     // The index in `words` of the word that the parser rejected.
     let position_of = |kind| match error.get(kind) {
         // An option on the command line may be followed by `=` and its value.
@@ -143,6 +143,8 @@ pub(crate) fn explain(error: &mut Error, cli: &Command, words: &[String]) {
         let at = position_of(ContextKind::InvalidSubcommand);
         at.map_or_else(Vec::new, |at| commands(cli, &words[..at], &words[at..]))
     } else if kind == ErrorKind::UnknownArgument {
+        // The option may belong to a command that the parser has not reached, and so not built.
+        cli.build();
         let at = position_of(ContextKind::InvalidArg);
         at.and_then(|at| unexpected_argument_tip(cli, words, at))
             .into_iter()
@@ -174,13 +176,17 @@ pub(crate) fn tips(error: &Error) -> Vec<String> {
 
 /// Finds the `quorid` command that the words of a command line name. Returns it with the number of
 /// words up to the end of its name.
-fn find_command<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) {
+pub(crate) fn find_command<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) {
     let mut command = cli;
     let mut name_end = 0;
-    for (word, count) in words.iter().zip(1..) {
+    let mut words = words.iter().zip(1..);
+    while let Some((word, count)) = words.next() {
         if let Some(subcommand) = command.find_subcommand(word) {
             command = subcommand;
             name_end = count;
+        } else if find_option(command, word).is_some_and(|arg| arg.get_action().takes_values()) {
+            // In `--user admin`, the value is not a command.
+            words.next();
         }
     }
     (command, name_end)
@@ -291,6 +297,14 @@ fn password_option_tip(words: &[String]) -> Option<String> {
         .then(|| format!("put {option} last: the word after it, `{next}`, is read as the password"))
 }
 
+/// Finds the option that a word such as `--user` names.
+fn find_option<'a>(command: &'a Command, word: &str) -> Option<&'a Arg> {
+    let name = word.strip_prefix("--")?;
+    command
+        .get_arguments()
+        .find(|arg| arg.get_long() == Some(name))
+}
+
 fn has_option(command: &Command, long_name: &str) -> bool {
     let mut arguments = command.get_arguments();
     arguments.any(|argument| argument.get_long() == Some(long_name))
@@ -302,6 +316,14 @@ fn has_option(command: &Command, long_name: &str) -> bool {
 fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option<String> {
     let (command, name_end) = find_command(cli, &words[..at]);
     let word = &words[at];
+    // In `--pkce false wiki`, the parser takes `false` for the name and rejects `wiki`.
+    for pair in words[..=at].windows(2) {
+        if ["true", "false"].contains(&pair[1].as_str())
+            && find_option(command, &pair[0]).is_some_and(Arg::is_require_equals_set)
+        {
+            return Some(pair.join("="));
+        }
+    }
     if let Some(option) = word.strip_prefix("--") {
         // The option may stand before the subcommand that it was meant for, so look ahead for that.
         let subcommand = find_command(command, &words[at..]).0;
@@ -360,7 +382,7 @@ mod tests {
         let mut error = cli
             .try_get_matches_from_mut(all)
             .expect_err("a wrong command line");
-        explain(&mut error, &cli, &words);
+        explain(&mut error, &mut cli, &words);
         error.to_string()
     }
 
@@ -399,6 +421,14 @@ mod tests {
                 &["modify", "ben", "--real-name", "Ben"],
                 "tip: --full-name\n",
             ),
+            (
+                &["app", "modify", "wiki", "--pkce", "false"],
+                "tip: --pkce=false\n",
+            ),
+            (
+                &["app", "modify", "--pkce", "false", "wiki"],
+                "tip: --pkce=false\n",
+            ),
             (&["app", "rm", "wiki"], "quorid app delete\n"),
             (
                 &["sso", "saml-key", "delete"],
@@ -434,6 +464,13 @@ mod tests {
             let text = refusal(line);
             assert!(!text.contains("quotes"), "{line:?}: {text}");
         }
+    }
+
+    #[test]
+    fn the_value_of_an_option_is_not_a_command() {
+        let cli = QuoridCommandLine::command();
+        let words = ["--user", "admin", "app", "list", "--help"].map(str::to_owned);
+        assert_eq!(find_command(&cli, &words).0.get_name(), "list");
     }
 
     #[test]

@@ -44,7 +44,7 @@ fn commands_and_options_have_no_hidden_names() {
         }
         command.get_subcommands().for_each(check);
     }
-    check(&QuoridCommandLine::command());
+    check(&command());
 }
 
 #[test]
@@ -110,6 +110,8 @@ fn common_command_lines_are_accepted() {
         "bench member --rounds 3 --count 100 --names 1000",
         "bench groups",
         "bench mail --names 1000000",
+        "app modify wiki --everybody --pkce=false",
+        "email set --no-test",
         "completions zsh",
         "demo --servers 5 --dir demo --access open",
         "demo --tour --samples samples/accounts.csv",
@@ -136,6 +138,7 @@ fn wrong_command_lines_are_refused() {
         "bench --clients 0",
         "bench --connections 0",
         "bench mail --rounds 0",
+        "email set --no-test=false",
         "completions elvish",
         "demo --servers 0",
         "demo --port 80",

@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
-use clap::{Arg, ArgAction, Args, Subcommand};
+use clap::{Args, Subcommand};
 use icon::IconArgs;
 use preview::PreviewArgs;
 use quorid_api::{AccountName, DeleteAccount, Read, proto::DeleteAppRequest};
@@ -51,7 +51,7 @@ Examples:
   quorid app modify wiki --everybody         grants access to everyone, not just the app's groups
   quorid app modify wiki --calls billing --role admin=engineers --claim dept=department
 
-List options, such as --group and --redirect-uri, add to the app's current values. '' clears an option, and --pkce=false turns one off.";
+List options, such as --group and --redirect-uri, add to the app's current values.";
 
 const APPLY_EXAMPLES: &str = "\
 Examples:
@@ -115,10 +115,10 @@ To rotate a client secret without downtime, add a new one, configure the app wit
 #[derive(Debug, Subcommand)]
 pub(crate) enum AppCommand {
     /// Registers an app, API or M2M app, and prints its settings
-    #[command(after_help = create_help(), disable_help_flag = true, arg = compact_help())]
+    #[command(after_help = create_help())]
     Create(Box<ClientArgs<AddAppArgs>>),
     /// Modifies an app, an API or an M2M app
-    #[command(after_help = MODIFY_EXAMPLES, disable_help_flag = true, arg = compact_help())]
+    #[command(after_help = MODIFY_EXAMPLES)]
     Modify(Box<ClientArgs<AddAppArgs>>),
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
@@ -150,17 +150,6 @@ pub(crate) struct RemoveAppArgs {
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
-}
-
-/// A `--help` without blank lines between the options, so that the common ones fit on one screen.
-fn compact_help() -> Arg {
-    Arg::new("help")
-        .short('h')
-        .long("help")
-        .help("Print help")
-        .action(ArgAction::HelpShort)
-        .help_heading(None::<&str>)
-        .display_order(999)
 }
 
 fn create_help() -> String {

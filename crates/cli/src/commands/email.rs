@@ -35,7 +35,7 @@ Examples:
   quorid email set --host localhost:25 --tls none --from id@example.org
   quorid email set --secret-file new.txt      changes only the password
 
-Only the settings you specify are changed, and '' clears one. They are stored only if the mail server accepts the
+Only the settings you specify are changed. They are stored only if the mail server accepts the
 credentials and the sender address. A [mail] table in a server's configuration file takes precedence. Requires single
 sign-on.";
 

@@ -22,7 +22,7 @@ pub(crate) struct GenerateManPagesArgs {
     dir: PathBuf,
 }
 
-pub(crate) fn run(args: &GenerateManPagesArgs, cli: Command) -> CommandResult {
+pub(crate) fn run(args: &GenerateManPagesArgs, cli: &Command) -> CommandResult {
     fs::create_dir_all(&args.dir).map_err(|error| {
         CommandFailure::write_failed(format!("{}: {error}", args.dir.display()), &error)
     })?;
@@ -36,13 +36,9 @@ pub(crate) fn run(args: &GenerateManPagesArgs, cli: Command) -> CommandResult {
 }
 
 /// File name and text of each manual page.
-fn pages(cli: Command) -> io::Result<Vec<(String, Vec<u8>)>> {
-    // The `help` subcommands are left out: each command has `--help`, so a page such as
-    // `quorid-group-help-add` would say nothing new.
-    let mut cli = cli.disable_help_subcommand(true);
-    cli.build();
+fn pages(cli: &Command) -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut pages = Vec::new();
-    add_pages(&cli, "", &mut pages)?;
+    add_pages(cli, "", &mut pages)?;
     Ok(pages)
 }
 
@@ -118,7 +114,7 @@ mod tests {
 
     #[test]
     fn every_command_has_a_page_with_its_options_and_examples() {
-        let pages = pages(crate::command()).expect("pages");
+        let pages = pages(&crate::command()).expect("pages");
         let page = |name: &str| {
             let (_, text) = pages
                 .iter()

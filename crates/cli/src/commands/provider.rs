@@ -41,7 +41,7 @@ const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid provider modify google --secret-file new-secret
 
-Only the settings you specify are changed. '' clears a setting, and --allow-guests=false turns one off. `quorid service disable NAME` disables an identity provider.";
+Only the settings you specify are changed. `quorid service disable NAME` disables an identity provider.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:

@@ -10,6 +10,7 @@ use std::{
 use clap::{
     Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, ValueHint,
     builder::{PossibleValue, PossibleValuesParser, Resettable, Str},
+    parser::ValueSource,
     value_parser,
 };
 use data_encoding::BASE64;
@@ -25,14 +26,16 @@ use serde_json::{Map, Value};
 use super::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     files::LocalFiles,
-    options::SHARED_HEADINGS,
     password,
 };
+
+/// Placeholder of a flag that can be turned off. Only error messages show it.
+const TOGGLE_VALUE: &str = "true|false";
 
 /// A flag for each field of `M` that has the option `ui`.
 ///
 /// A flag replaces the field's value, and `''` clears it. A list takes one flag for each entry, and
-/// a boolean is turned off with `--flag=false`.
+/// a stored boolean is turned off with `--flag=false`.
 pub(crate) struct Flags<M> {
     matches: ArgMatches,
     message: PhantomData<fn() -> M>,
@@ -45,7 +48,7 @@ impl<M: ApiMessage> Flags<M> {
         let object = Object::for_message::<M>();
         let mut members = Map::new();
         for field in with_flags(&object) {
-            if self.matches.contains_id(&field.flag()) {
+            if self.matches.value_source(&field.flag()) == Some(ValueSource::CommandLine) {
                 members.insert(field.key.clone(), value(field, &self.matches)?);
             }
         }
@@ -54,25 +57,6 @@ impl<M: ApiMessage> Flags<M> {
             let flag = field.map_or_else(String::new, Field::flag);
             CommandFailure::usage(format!("--{flag}: {}", error.why))
         })
-    }
-
-    fn add_to(mut command: Command) -> Command {
-        let object = Object::for_message::<M>();
-        let shared = command.get_arguments().filter(|arg| {
-            arg.get_help_heading()
-                .is_some_and(|heading| SHARED_HEADINGS.contains(&heading))
-        });
-        let shared: Vec<_> = shared.map(|arg| arg.get_id().clone()).collect();
-        let mut args: Vec<_> = with_flags(&object)
-            .map(|field| argument(field, &object))
-            .collect();
-        args.sort_by_key(|arg| arg.get_help_heading() == Some("Advanced"));
-        command = command.args(args);
-        // Headings appear in the order of their flags, and `mut_arg` moves a flag to the end.
-        for id in shared {
-            command = command.mut_arg(id, |arg| arg);
-        }
-        command
     }
 }
 
@@ -85,8 +69,9 @@ impl<M> fmt::Debug for Flags<M> {
 
 impl<M: ApiMessage> Args for Flags<M> {
     fn augment_args(command: Command) -> Command {
-        // Decoding the API's descriptors would otherwise slow down the start of every command.
-        command.defer(Self::add_to)
+        let object = Object::for_message::<M>();
+        let args = with_flags(&object).map(|field| argument(field, &object));
+        explain_syntax(command.args(args))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -108,26 +93,68 @@ impl<M> FromArgMatches for Flags<M> {
     }
 }
 
+/// Whether the flag is a boolean that `=false` turns off.
+pub(crate) fn is_toggle(arg: &Arg) -> bool {
+    let names = arg.get_value_names().unwrap_or_default();
+    names.iter().any(|name| name.as_str() == TOGGLE_VALUE)
+}
+
+/// Ends the help with a paragraph on how to turn off a flag and how to clear a setting.
+fn explain_syntax(command: Command) -> Command {
+    let mut sentences = Vec::new();
+    if let Some(toggle) = command.get_arguments().find(|arg| is_toggle(arg)) {
+        let flag = toggle.get_id();
+        sentences.push(format!(
+            "To turn off a flag, add =false, as in --{flag}=false."
+        ));
+    }
+    if ["modify", "set"].contains(&command.get_name()) {
+        sentences.push("To clear a setting, pass '' as its value.".to_owned());
+    }
+    if sentences.is_empty() {
+        return command;
+    }
+    let examples = command.get_after_help().cloned().unwrap_or_default();
+    command.after_help(format!("{examples}\n\n{}", sentences.join(" ")))
+}
+
 fn with_flags(object: &Object) -> impl Iterator<Item = &Field> {
-    let fields = object.keyed_fields().into_iter();
+    let fields = object.ui_fields().into_iter();
     fields.filter(|field| field.ui.as_ref().is_some_and(|ui| !ui.no_flag))
+}
+
+/// Rewrites the field's comment in the style of the other options.
+fn help(field: &Field, ui: &UiRule, object: &Object) -> String {
+    let mut paragraphs: Vec<_> = field.description.split("\n\n").collect();
+    paragraphs.retain(|paragraph| !paragraph.starts_with("In the API"));
+    let mut text = paragraphs.join(" ").replace('\n', " ");
+    for other in with_flags(object) {
+        text = text.replace(&format!("`{}`", other.key), &format!("--{}", other.flag()));
+    }
+    if ui.source() != Source::Unspecified || ui.value == "FILE" {
+        // An acronym keeps its case.
+        if text.chars().nth(1).is_some_and(char::is_lowercase) {
+            text[..1].make_ascii_lowercase();
+        }
+        text.insert_str(0, "File with the ");
+    }
+    let text = text.trim_end_matches('.');
+    let repeat = if matches!(field.count, Count::List | Count::Map) {
+        "; may be repeated"
+    } else {
+        ""
+    };
+    match text.split_once(". The default is ") {
+        Some((meaning, default)) if !default.contains(". ") => {
+            format!("{meaning}{repeat} [default: {}]", default.replace('`', ""))
+        }
+        Some(_) | None => format!("{text}{repeat}"),
+    }
 }
 
 fn argument(field: &Field, object: &Object) -> Arg {
     let ui = field.ui.clone().unwrap_or_default();
     let is_list = matches!(field.count, Count::List | Count::Map);
-    let mut paragraphs: Vec<_> = field.description.split("\n\n").collect();
-    paragraphs.retain(|paragraph| !paragraph.starts_with("In the API"));
-    let mut help = paragraphs.join(" ");
-    for other in with_flags(object) {
-        help = help.replace(&format!("`{}`", other.key), &format!("--{}", other.flag()));
-    }
-    if ui.source() != Source::Unspecified {
-        help += " Read from this file.";
-    }
-    if is_list {
-        help += " May be repeated.";
-    }
     let heading = if ui.section.is_empty() {
         Resettable::Reset
     } else {
@@ -136,7 +163,7 @@ fn argument(field: &Field, object: &Object) -> Arg {
     // The key is no good ID, because a connection option such as `--user` may have it.
     let arg = Arg::new(field.flag())
         .long(field.flag())
-        .help(help.trim_end_matches('.').to_owned())
+        .help(help(field, &ui, object))
         .help_heading(heading)
         .action(if is_list {
             ArgAction::Append
@@ -151,8 +178,11 @@ fn argument(field: &Field, object: &Object) -> Arg {
             .value_parser(value_parser!(OsString));
     }
     if matches!(field.shape, Shape::Bool) {
+        if field.rule.input {
+            return arg.action(ArgAction::SetTrue);
+        }
         return arg
-            .value_name("false")
+            .value_name(TOGGLE_VALUE)
             .num_args(0..=1)
             .require_equals(true)
             .default_missing_value("true")

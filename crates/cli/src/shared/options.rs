@@ -6,9 +6,6 @@ use clap::{Args, ValueEnum};
 
 use crate::shared::terminal::{CliOutputFormat, ColorMode};
 
-/// Headings of the options that most commands share.
-pub(crate) const SHARED_HEADINGS: [&str; 2] = ["Client options", "Output options"];
-
 /// Options for the output of a command.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Output options")]

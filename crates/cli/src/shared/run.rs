@@ -6,7 +6,10 @@ use std::{
     process::ExitCode,
 };
 
-use clap::Args;
+use clap::{
+    ArgMatches, Args, Command, FromArgMatches,
+    builder::{Resettable, StyledStr},
+};
 use futures_util::future::LocalBoxFuture;
 use quorid_lab::interrupted;
 use tokio::runtime::Runtime;
@@ -25,12 +28,47 @@ use super::{
 
 /// Arguments of a command that sends requests to a cluster, with the options that all such commands
 /// share.
-#[derive(Args, Debug)]
-pub(crate) struct ClientArgs<A: Args> {
-    #[command(flatten)]
+#[derive(Debug)]
+pub(crate) struct ClientArgs<A> {
     pub(crate) args: A,
-    #[command(flatten)]
     pub(crate) options: ConnectionOptions,
+}
+
+impl<A: Args> ClientArgs<A> {
+    fn add_to(command: Command) -> Command {
+        // The doc comments of the structs would replace the description of the command.
+        let about = Resettable::<StyledStr>::from(command.get_about().cloned());
+        let long_about = Resettable::<StyledStr>::from(command.get_long_about().cloned());
+        ConnectionOptions::augment_args(A::augment_args(command))
+            .about(about)
+            .long_about(long_about)
+    }
+}
+
+impl<A: Args> Args for ClientArgs<A> {
+    fn augment_args(command: Command) -> Command {
+        // Only the command that runs gets its options, which speeds up the start. A command has one
+        // deferred function, so `A` must not set another.
+        command.defer(Self::add_to)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl<A: Args> FromArgMatches for ClientArgs<A> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(Self {
+            args: A::from_arg_matches(matches)?,
+            options: ConnectionOptions::from_arg_matches(matches)?,
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
 }
 
 /// Arguments of a command that works on this machine only, with the options for its output format.

@@ -29,7 +29,7 @@ Examples:
   quorid source modify corp --url ldaps://dc3.example.org --bind-password-file password.txt
   quorid source modify hr --every 7d         expects the HR file once a week
 
-Only the settings you specify are changed. A list is replaced, and '' clears a setting. If you change the URL, CA or
+Only the settings you specify are changed. A list is replaced. If you change the URL, CA or
 bind DN, you must provide the bind password again. A file source accepts only --every, --pause and --resume.";
 
 #[derive(Args, Debug)]

@@ -3,15 +3,14 @@
 use clap::{Arg, Command};
 
 use super::{assert_current, code_block, code_list, inline, page, table};
-use crate::{
-    help::{PARTS, SHORT_FORMS},
-    shared::options::SHARED_HEADINGS,
-};
+use crate::help::{PARTS, SHORT_FORMS};
+
+/// Headings of the options that most commands share.
+const SHARED_HEADINGS: [&str; 2] = ["Client options", "Output options"];
 
 #[test]
 fn the_page_of_commands_is_current() {
-    let mut cli = crate::command();
-    cli.build();
+    let cli = crate::command();
     let find = |name: &str| cli.find_subcommand(name).expect("a command");
     let names = PARTS.iter().flat_map(|(_, names)| names.split(' '));
     let commands: Vec<_> = names.filter(|name| *name != "help").map(find).collect();
@@ -74,9 +73,7 @@ fn describe(command: &Command, parent: &str, shared: &[&Arg], blocks: &mut Vec<S
         blocks.extend(paragraphs(&help.to_string()));
     }
     for inner in command.get_subcommands() {
-        if inner.get_name() != "help" {
-            describe(inner, &format!("#{heading}"), shared, blocks);
-        }
+        describe(inner, &format!("#{heading}"), shared, blocks);
     }
 }
 
