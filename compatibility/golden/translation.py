@@ -108,12 +108,11 @@ def deleted(line: Json) -> Json:
 
 
 def change(line: Json) -> Json:
-    kinds = (kind for start, kind in DIRECTORY_KINDS.items() if line["name"].startswith(start))
-    return aliased(line, done="action", display_name="name", reverts="undoes") | {
+    kinds = (kind for start, kind in DIRECTORY_KINDS.items() if line["display_name"].startswith(start))
+    return line | {
         "kind": next(kinds, "attribute") if line["kind"] == "directory" else KINDS[line["kind"]],
         "attributes": [attribute_change(row) for row in line["attributes"]],
-        "members": [aliased(row, display_name="name") | {"kind": KINDS[row["kind"]]} for row in line["members"]],
-        "ends": [aliased(row, display_name="name") for row in line["expiries"]],
+        "members": [row | {"kind": KINDS[row["kind"]]} for row in line["members"]],
     }
 
 
@@ -231,7 +230,7 @@ TRANSLATIONS: dict[str, Callable[[Json], Json]] = {
     **for_each(change, "changes, history, revert"),
     **for_each(app, "app list, app show"),
     **for_each(target, "provisioning list, provisioning show"),
-    **for_each(lambda line: line, "group requests, token list"),
+    **for_each(lambda line: line, "group requests, token create, token list"),
     "access": access,
     "acme show": acme,
     "backup show": lambda line: line | {"settings": line},
@@ -249,6 +248,5 @@ TRANSLATIONS: dict[str, Callable[[Json], Json]] = {
     "schema": attribute,
     "source list": source,
     "sso show": sso,
-    "token create": lambda line: aliased(line, token="secret"),
     "user inactive": lambda line: aliased(line, accounts="users"),
 }

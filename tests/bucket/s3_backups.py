@@ -153,7 +153,7 @@ def set_up(cluster: Cluster, relay: Relay, folder: Path) -> Path:
     report("a bucket that refuses, is down or hangs is not stored")
 
     (folder / "key").write_text(configure(relay.url, SECRET))
-    expect("what the backups lack", cluster.run_json("backup", "now")["warning"], None)
+    expect("what the backups lack", cluster.run_json("backup", "now")["gap"], None)
     expect("the secret in the history", SECRET in cluster.run("changes", "--since", "0"), False)
     report("the leader sends a backup, and reads it back")
     return folder / "key"

@@ -398,7 +398,7 @@ def stored_secrets(site: Site) -> None:
     api.call("POST", "/provisioning-targets", target | {"protocol": "webhook", "url": f"{target['url']}/{HOOK_PATH}"})
     api.call("POST", "/service-accounts", {"name": "monitor"})
     api.call("POST", "/groups/admins/members", {"member_services": ["monitor"]})
-    token = api.call("POST", "/service-accounts/monitor/tokens", {"label": "read"})["secret"]
+    token = api.call("POST", "/service-accounts/monitor/tokens", {"label": "read"})["token"]
     reader = Api(api.origin, site.cluster.authority, token)
     for path in ["/provisioning-targets/gitea/webhook", "/service-accounts/gitea", "/service-accounts/gitea/changes"]:
         shown = [f"/{HOOK_PATH}" in json.dumps(client.get(path)) for client in (api, reader)]

@@ -401,14 +401,14 @@ def test_writes(api: Api, kill_count: int) -> None:
         # An interrupted attempt may have created and removed an unfinished app, which had another ID.
         app = api.get(f"/apps/{name}-app")["id"]
         found = (
-            Counter(change["action"] for change in history if change["name"] == name),
-            Counter(change["action"] for change in history if change["name"] == f"{name}-temp"),
-            Counter(change["action"] for change in history if change["id"] == app),
+            Counter(change["done"] for change in history if change["display_name"] == name),
+            Counter(change["done"] for change in history if change["display_name"] == f"{name}-temp"),
+            Counter(change["done"] for change in history if change["id"] == app),
         )
         # An app's changes are its options and its secret.
         expected = ({"created": 1, "changed": 1}, {"created": 1, "deleted": 1}, {"created": 1, "changed": 2})
         assert found == expected, f"the history of {name}: {found}"
-    additions = [change for change in history if change["name"] == "crew" and change["members"]]
+    additions = [change for change in history if change["display_name"] == "crew" and change["members"]]
     expect("the history has each write once", len(additions), len(names))
 
 

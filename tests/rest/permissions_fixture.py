@@ -230,7 +230,7 @@ class Fixture:
             return Caller(self.cluster, {"Authorization": f"Bearer {token}"})
 
         def api_token(account: str, scope: str = "write") -> str:
-            return str(must(f"POST {account}/tokens", {"scope": scope})["secret"])
+            return str(must(f"POST {account}/tokens", {"scope": scope})["token"])
 
         def access_token(**parameters: str) -> str:
             form = {"grant_type": "client_credentials", "client_id": "deploy", "client_secret": secret, **parameters}
@@ -272,7 +272,7 @@ class Fixture:
     def _create_objects_with_ids(self) -> dict[str, str]:
         must = self.admin.must
         self._log_in("ana")
-        token = must("POST /users/ben/tokens", {"scope": "write"})["secret"]
+        token = must("POST /users/ben/tokens", {"scope": "write"})["token"]
         ben = Caller(self.cluster, {"Authorization": f"Bearer {token}"})
         ben.must("POST /groups/payroll/membership-requests", {"reason": "audit"})
         must("POST /sso/saml-keys", {"count": 2})

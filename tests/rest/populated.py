@@ -173,7 +173,7 @@ def start(settings: Mapping[str, str]) -> Iterator[Site]:
         cluster.run("sso", "init", origin)
         cluster.run("service", "create", "pipeline")
         cluster.run("group", "create", "admins", "--set", "role=operator", "--member", "pipeline")
-        token = cluster.run_json("token", "create", "pipeline", "--scope", "write")["secret"]
+        token = cluster.run_json("token", "create", "pipeline", "--scope", "write")["token"]
         api = Api(origin, cluster.authority, token)
         closed = f"127.0.0.1:{reserved.getsockname()[1]}"
         _populate(api, closed)

@@ -168,7 +168,7 @@ def offboard(reader: Reader) -> None:
 
 def follow_changes(reader: Reader) -> None:
     def changes() -> list[tuple[str, str, str]]:
-        return [(change["action"], change["kind"], change["name"]) for change in reader.follow("changes")]
+        return [(change["done"], change["kind"], change["display_name"]) for change in reader.follow("changes")]
 
     expect("the feed starts with the stored changes", ("created", "user", "ben") in changes(), True)
     reader.site.cluster.run("group", "create", "sales")

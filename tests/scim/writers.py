@@ -64,7 +64,7 @@ class Site:
             self.sync(source)
         cluster.run("create", "okta", "--service")
         cluster.run("group", "create", "provisioners", "--set", "role=user_manager", "--member", "okta")
-        self.token = cluster.run_json("token", "create", "okta", "--scope", "write")["secret"]
+        self.token = cluster.run_json("token", "create", "okta", "--scope", "write")["token"]
         self.ids = {name: cluster.run_json("lookup", name)["id"] for name in self.users}
 
     def choose(self) -> tuple[str, Step]:

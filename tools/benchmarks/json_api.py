@@ -106,7 +106,7 @@ def prepare(cluster: Cluster, accounts: int) -> str:
     cluster.run("import", str(path))
     cluster.run("service", "create", "reader")
     cluster.run("group", "create", "readers", "--set", "role=operator", "--member", "reader")
-    token: str = cluster.run_json("token", "create", "reader")["secret"]
+    token: str = cluster.run_json("token", "create", "reader")["token"]
     servers.wait_until_idle(cluster)
     return token
 

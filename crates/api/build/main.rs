@@ -79,6 +79,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             ".quorid.v1.UpdateSourceRequest",
             ".quorid.v1.UpdateTargetRequest",
             ".quorid.v1.CreateClientSecretRequest",
+            ".quorid.v1.CreateClientSecretResponse",
             ".quorid.v1.ImportUserCredentialsRequest",
             ".quorid.v1.CreateTokenRequest",
             ".quorid.v1.CreateTokenResponse",

@@ -17,6 +17,14 @@ use crate::{
 /// Time for which the checks look for a leader that the first server did not know.
 const LEADER_WAIT: Duration = Duration::from_secs(4);
 
+impl Check {
+    /// Whether the status is `warning` or `failed`.
+    #[must_use]
+    pub fn is_problem(&self) -> bool {
+        matches!(self.status.as_str(), "warning" | "failed")
+    }
+}
+
 impl Client {
     /// Returns the settings for email and backups, and the state of the backups. Only for admins.
     pub async fn site(&self) -> Result<SiteSettings, Error> {

@@ -3,7 +3,7 @@
 use quorid_api::{
     Reason,
     proto::{
-        CreateClientSecretRequest, CreateTokenResponse, ListClientSecretsRequest,
+        CreateClientSecretRequest, CreateClientSecretResponse, ListClientSecretsRequest,
         ListClientSecretsResponse, RevokeClientSecretRequest,
     },
 };
@@ -49,7 +49,7 @@ impl Call<'_> {
     pub(crate) async fn create_client_secret(
         self,
         request: CreateClientSecretRequest,
-    ) -> CallResult<CreateTokenResponse> {
+    ) -> CallResult<CreateClientSecretResponse> {
         let imported = request.secret.map(Zeroizing::new);
         let mut new =
             convert::new_client_secret(&request.app, &request.label, request.lifetime, 0)?;
@@ -61,14 +61,20 @@ impl Call<'_> {
         self.check_confidential(&new.account).await?;
         let Some(secret) = imported else {
             let created = tokens.create(self.caller, new).await?;
-            return Ok(created.map(|created| self.created_token(&created.shown, &created.text)));
+            return Ok(created.map(|created| CreateClientSecretResponse {
+                token: Some(self.created_token(&created.shown)),
+                secret: created.text.to_string(),
+            }));
         };
         let stored = self
             .service
             .factors()
             .import_client_secret(self.caller, new, &secret, request.allow_short)
             .await?;
-        Ok(stored.map(|shown| self.created_token(&shown, "")))
+        Ok(stored.map(|shown| CreateClientSecretResponse {
+            token: Some(self.created_token(&shown)),
+            secret: String::new(),
+        }))
     }
 
     pub(crate) async fn revoke_client_secret(

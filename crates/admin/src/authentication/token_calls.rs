@@ -2,7 +2,7 @@
 
 use quorid_api::proto::{
     CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, CreateTokenResponse,
-    ListTokensRequest, ListTokensResponse, RevokeTokensRequest,
+    ListTokensRequest, ListTokensResponse, RevokeTokensRequest, Token,
 };
 use quorid_service::TokenWithUsername;
 
@@ -18,23 +18,19 @@ impl Call<'_> {
     ) -> CallResult<CreateTokenResponse> {
         let new = convert::new_token(request)?;
         let created = self.service.tokens().create(self.caller, new).await?;
-        Ok(created.map(|created| self.created_token(&created.shown, &created.text)))
+        Ok(created.map(|created| CreateTokenResponse {
+            token: Some(self.created_token(&created.shown)),
+            text: created.text.to_string(),
+        }))
     }
 
-    /// Creates the response with a new API token or client secret.
-    pub(super) fn created_token(
-        self,
-        shown: &TokenWithUsername,
-        text: &str,
-    ) -> CreateTokenResponse {
+    /// Describes a new API token or client secret, which has no ID in a dry run.
+    pub(super) fn created_token(self, shown: &TokenWithUsername) -> Token {
         let mut token = convert::token(shown);
         if self.caller.dry_run {
             token.id.clear();
         }
-        CreateTokenResponse {
-            token: Some(token),
-            text: text.to_owned(),
-        }
+        token
     }
 
     pub(crate) async fn create_password_link(

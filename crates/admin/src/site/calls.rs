@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorid_api::proto::{
     AcmeSettings, AcmeStatus, CertificateStatus, ChangeCertificatesRequest, ChangeSiteRequest,
-    DeleteAcmeRequest, GetCertificatesRequest, GetSiteRequest, RenewAcmeRequest, RunChecksRequest,
-    RunChecksResponse, SiteSettings, UpdateAcmeRequest,
+    Check, DeleteAcmeRequest, GetCertificatesRequest, GetSiteRequest, RenewAcmeRequest,
+    RunChecksRequest, RunChecksResponse, SiteSettings, UpdateAcmeRequest,
 };
 use quorid_service::AtRevision;
 
@@ -89,10 +89,10 @@ impl Call<'_> {
     pub(crate) async fn run_checks(self, _: RunChecksRequest) -> CallResult<RunChecksResponse> {
         // Accept no cached server reports, because the caller may just have applied a fix.
         let checks = Box::pin(self.frontend.run_checks(self.caller, Duration::ZERO)).await?;
+        let checks: Vec<Check> = checks.into_iter().map(Into::into).collect();
+        let healthy = !checks.iter().any(Check::is_problem);
         Ok(AtRevision {
-            value: RunChecksResponse {
-                checks: checks.into_iter().map(Into::into).collect(),
-            },
+            value: RunChecksResponse { checks, healthy },
             revision: self.service.revision(),
         })
     }

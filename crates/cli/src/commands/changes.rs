@@ -497,11 +497,11 @@ mod tests {
     fn json_has_what_the_text_has() {
         let json = quorid_admin::json::to_value(&change());
         assert_eq!(json["revision"], 17);
-        assert_eq!(json["action"], "changed");
+        assert_eq!(json["done"], "changed");
         assert_eq!(json["password"], "set");
         assert_eq!(json["attributes"][0]["before"][0], "+351 21");
         assert_eq!(json["members"][0]["added"], true);
-        assert_eq!(json["undoes"], 0);
+        assert_eq!(json["reverts"], 0);
     }
 
     #[test]

@@ -19,10 +19,7 @@ The exit code is 1 if a check has the status `warning` or `failed`. docs/operati
 
 pub(crate) async fn run(_: NoArgs, context: &Context) -> CommandResult {
     let checks = context.client.run_checks().await?;
-    let problems = checks
-        .iter()
-        .filter(|check| matches!(check.status.as_str(), "warning" | "failed"));
-    let problems = problems.count();
+    let problems = checks.iter().filter(|check| check.is_problem()).count();
     let mut lines = Vec::new();
     for check in &checks {
         lines.push(format!(
@@ -39,7 +36,10 @@ pub(crate) async fn run(_: NoArgs, context: &Context) -> CommandResult {
         }
     }
     let count = checks.len();
-    let response = RunChecksResponse { checks };
+    let response = RunChecksResponse {
+        checks,
+        healthy: problems == 0,
+    };
     context.out.result(&Json(&response), lines.join("\n"))?;
     if problems > 0 {
         let why = format!("{problems} of {count} checks found a problem");

@@ -24,7 +24,7 @@ const CREATE_EXAMPLES: &str = "\
 Examples:
   quorid token create gitea > gitea.token    the token is shown only once, and no server stores it
   quorid token create gitea --scope write --expires 90d --label \"host web1\"
-  quorid token create gitea --output json | jq -r .secret
+  quorid token create gitea --output json | jq -r .token
 
 A client sends the token either as its password (also in an LDAP bind) or in an `Authorization: Bearer` header.";
 

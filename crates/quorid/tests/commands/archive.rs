@@ -365,11 +365,11 @@ async fn a_restore_keeps_later_revocations_and_names_the_users_who_were_disabled
     let mut site = Site::start(testbed()).await;
     site.json("service create script");
     let [leaked, kept] = ["leaked", "kept"]
-        .map(|label| site.json(&format!("token create script --label {label}"))["secret"].take());
+        .map(|label| site.json(&format!("token create script --label {label}"))["token"].take());
     let [leaked, kept] = [&leaked, &kept].map(|token| token.as_str().expect("a token"));
     site.create("ana");
     site.create("dan");
-    let dans = site.json("token create dan")["secret"].take();
+    let dans = site.json("token create dan")["token"].take();
     let point = site.create("ben");
     site.json("disable dan");
     site.json("delete dan");

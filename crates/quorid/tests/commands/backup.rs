@@ -186,6 +186,10 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
     let checks = String::from_utf8_lossy(&doctor.stdout);
     assert!(checks.contains("the cluster secret is missing"), "{checks}");
     assert!(!checks.contains("sso init"), "{checks}");
+    for command in [["doctor", "--output=json"], ["api", "/doctor"]] {
+        let report = json(&String::from_utf8_lossy(&directory.run(&command).stdout));
+        assert_eq!(report["healthy"], false, "{report}");
+    }
     let renewed = json(&directory.succeed(&["sso", "rekey", "--yes", "--output", "json"]));
     assert_eq!(renewed["ready"], true);
     assert_eq!(show(&directory), apps);

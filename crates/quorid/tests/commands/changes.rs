@@ -120,7 +120,7 @@ async fn changes_of_the_directory_as_a_whole_are_listed_too() {
     assert_eq!(lines.len(), 5, "what changed nothing is no change: {text}");
     let all = json(&directory.succeed(&["changes", "--output", "json"]));
     assert_eq!(all[0]["kind"], "directory");
-    assert_eq!(all[0]["name"], "settings");
+    assert_eq!(all[0]["display_name"], "settings");
     assert_eq!(all[0]["id"], Value::Null);
     let revision = all[0]["revision"].to_string();
     let refused = directory.refuse(&["revert", &revision]);

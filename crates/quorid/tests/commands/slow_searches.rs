@@ -22,7 +22,7 @@ async fn a_slow_search_is_logged_without_its_values() {
     directory.succeed(&words("service create wiki"));
     let token = directory.succeed(&words("token create wiki --scope read --output json"));
     let token: Value = serde_json::from_str(&token).expect("JSON");
-    let bearer = format!("Bearer {}", token["secret"].as_str().expect("a token"));
+    let bearer = format!("Bearer {}", token["token"].as_str().expect("a token"));
     let server = Server(&directory.cluster, 0);
     let since = SystemTime::now();
 

@@ -102,7 +102,7 @@ async fn changes_begin_at_a_date_or_a_time() {
     };
     let all = changes("2000-01-01");
     assert_eq!(all, changes("0"));
-    assert_eq!(all.last().expect("a change")["name"], "eve");
+    assert_eq!(all.last().expect("a change")["display_name"], "eve");
     for change in &all {
         let first = all.iter().position(|other| other["time"] == change["time"]);
         assert_eq!(

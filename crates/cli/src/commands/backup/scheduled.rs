@@ -43,7 +43,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60 * 60);
 const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid backup show
-  quorid backup show --output json | jq .warning     null if a backup would survive the loss of a host";
+  quorid backup show --output json | jq .gap         null if a backup would survive the loss of a host";
 
 const SET_EXAMPLES: &str = "\
 Examples:
