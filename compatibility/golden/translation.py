@@ -8,7 +8,6 @@ import re
 from collections.abc import Callable, Sequence
 
 from answers import Json
-from grpc_reads import timestamp
 
 # Recorded keys by today's, at any depth of a translated object.
 KEYS = {
@@ -214,8 +213,7 @@ def source(line: Json) -> Json:
 
 
 def acme(line: Json) -> Json:
-    expires = timestamp(line["expires_ms"]) if line["expires_ms"] else ""
-    return aliased(line, pending="is_pending") | {"enabled": bool(line["directory"]), "expires": expires}
+    return aliased(line, pending="is_pending", expires="expire_time") | {"enabled": bool(line["directory"])}
 
 
 def for_each(translate: Callable[[Json], Json], commands: str) -> dict[str, Callable[[Json], Json]]:

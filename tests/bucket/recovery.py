@@ -206,8 +206,9 @@ def outage(processes: Processes, minio: Minio) -> None:
         cluster.run("create", "ana", "Ana", "--password-stdin", typed=PASSWORD)
         site.wait_archived()
         objects = minio.names("backups", "")
-        until_ms = (time.time() + 20) * 1000
-        wait_for(lambda: site.archive()["recoverable_time_ms"] > until_ms, "the recoverable time of an idle cluster")
+        # Timestamps in UTC sort as text.
+        until = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 21))
+        wait_for(lambda: (site.archive()["recoverable_time"] or "") >= until, "the recoverable time of an idle cluster")
         expect("the objects after 20 idle seconds", minio.names("backups", ""), objects)
 
         minio.stop()

@@ -289,7 +289,7 @@ def round_trips(site: Site) -> None:
     check_problem("a new user's groups", api.send("POST", "/users", member), 400, "groups")
 
     before = api.get("/certificates")["acme"]
-    progress = ("is_pending", "next_attempt_ms", "attempts", "error")
+    progress = ("is_pending", "next_attempt_time", "attempts", "error")
     after = api.call("PATCH", "/certificates/acme", before)
     check("ACME: patched with itself", without(after, *progress), without(before, *progress))
 

@@ -109,7 +109,7 @@ def table(fixture: Fixture) -> list[Row]:
         Row(ADMINS, "PATCH /users/olga", {"email": "new@example.org"}),
         Row(MANAGERS, "DELETE /users/ana"),
         Row(ADMINS, "DELETE /users/olga"),
-        Row(AUDITORS, "GET /inactive-users?after_ms=86400000"),
+        Row(AUDITORS, "GET /inactive-users?after=1d"),
         # Service accounts. robot is ordinary, and retired is an admin.
         Row(EVERYONE, "GET /service-accounts"),
         Row(EVERYONE, "GET /service-accounts/robot"),

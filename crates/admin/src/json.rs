@@ -113,3 +113,45 @@ impl Invalid {
         self
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorid_api::proto::{ListDormantAccountsRequest, Revocation};
+    use serde_json::json;
+
+    use super::*;
+
+    fn parse<M: ApiMessage>(value: &Value) -> Result<M, Invalid> {
+        let members = value.as_object().expect("an object").clone();
+        read(members).map(|(message, _)| message)
+    }
+
+    #[test]
+    fn milliseconds_are_timestamps_and_durations() {
+        let given = json!({"issued_until": "2026-11-18T11:06:40.123Z"});
+        let revocation: Revocation = parse(&given).expect("a time");
+        assert_eq!(revocation.issued_until_ms, 1_795_000_000_123);
+        assert_eq!(to_value(&revocation)["issued_until"], given["issued_until"]);
+        assert_eq!(
+            to_value(&Revocation::default())["issued_until"],
+            Value::Null
+        );
+
+        let given = json!({"after": "2d"});
+        let request: ListDormantAccountsRequest = parse(&given).expect("a duration");
+        assert_eq!(request.after_ms, 172_800_000);
+        assert_eq!(to_value(&request), given);
+    }
+
+    #[test]
+    fn a_time_cannot_become_the_default() {
+        for time in [
+            json!("1970-01-01T00:00:00Z"),
+            json!("1969-01-01T00:00:00Z"),
+            json!(5),
+        ] {
+            let parsed = parse::<Revocation>(&json!({"issued_until": time}));
+            assert_eq!(parsed.expect_err("rejected").path, ["issued_until"]);
+        }
+    }
+}

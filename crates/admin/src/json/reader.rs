@@ -150,6 +150,16 @@ impl Reader {
                     .and_then(|text| BASE64_STANDARD.decode(text).ok());
                 bytes.ok_or_else(|| Invalid::expected("a string in base64"))?
             }
+            Shape::Time if field.is_milliseconds() => {
+                let time = time(&json)?;
+                put_number(number, milliseconds(time.seconds, time.nanos)?, encoded);
+                return Ok(());
+            }
+            Shape::Duration if field.is_milliseconds() => {
+                let length = duration(&json)?;
+                put_number(number, milliseconds(length.seconds, length.nanos)?, encoded);
+                return Ok(());
+            }
             Shape::Time => time(&json)?.encode_to_vec(),
             Shape::Duration => duration(&json)?.encode_to_vec(),
             Shape::AnyValue => {
@@ -225,6 +235,13 @@ fn duration(json: &Value) -> Result<prost_types::Duration, Invalid> {
         .and_then(|text| humantime::parse_duration(text).ok());
     let duration = parsed.and_then(|duration| duration.try_into().ok());
     duration.ok_or_else(|| Invalid::expected("a duration such as 90m or 30d"))
+}
+
+/// Converts a time or a duration. It must not become 0, which stands for the field's default.
+fn milliseconds(seconds: i64, nanos: i32) -> Result<u64, Invalid> {
+    let total = i128::from(seconds) * 1000 + i128::from(nanos) / 1_000_000;
+    let total = u64::try_from(total).ok().filter(|total| *total > 0);
+    total.ok_or_else(|| Invalid::expected("a time after 1970 or a positive duration, in range"))
 }
 
 /// Checks free-form JSON that may have `depth` levels of nesting.

@@ -13,7 +13,10 @@ use prost::{Message, Name};
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor,
 };
-use quorid_api::proto::{JsonRule, UiRule, json_rule::Reference};
+use quorid_api::proto::{
+    JsonRule, UiRule,
+    json_rule::{Milliseconds, Reference},
+};
 use serde_json::Value;
 
 use crate::methods::DESCRIPTORS;
@@ -229,6 +232,11 @@ impl Field {
         } else {
             Count::One
         };
+        let shape = match rule.ms() {
+            Milliseconds::Unspecified => Shape::new(kind),
+            Milliseconds::Time => Shape::Time,
+            Milliseconds::Duration => Shape::Duration,
+        };
         Self {
             key: if rule.name.is_empty() {
                 standard_name(field.name())
@@ -238,7 +246,7 @@ impl Field {
             proto_name: field.name().to_owned(),
             number: field.number(),
             count,
-            shape: Shape::new(kind),
+            shape,
             oneof: field
                 .containing_oneof()
                 .map(|oneof| oneof.name().to_owned()),
@@ -270,6 +278,11 @@ impl Field {
             None
         };
         parsed.unwrap_or_else(|| text.into())
+    }
+
+    /// Whether the message has the time or duration as a number of milliseconds.
+    pub fn is_milliseconds(&self) -> bool {
+        self.rule.ms() != Milliseconds::Unspecified
     }
 
     pub fn is_reference(&self) -> bool {

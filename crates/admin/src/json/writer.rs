@@ -10,12 +10,14 @@ use prost::{
 };
 use prost_types::Timestamp;
 use quorid_api::proto::json_rule::Term;
+use quorid_directory::Time;
 use serde::{Serialize, Serializer, ser::SerializeMap};
 
 use super::{
     shape::{Count, Field, Object, Shape},
     terms::translate,
 };
+use crate::convert::timestamp;
 
 const VALID: &str = "this process has encoded the message";
 
@@ -203,6 +205,10 @@ impl Serialize for Single<'_> {
                 })
             }
             Shape::Bytes => out.collect_str(&Base64Display::new(bytes, &BASE64_STANDARD)),
+            Shape::Time if field.is_milliseconds() => out.collect_str(&timestamp(Time(number))),
+            Shape::Duration if field.is_milliseconds() => {
+                out.serialize_str(&duration(number / 1000))
+            }
             Shape::Time => {
                 out.collect_str(&<Timestamp as prost::Message>::decode(bytes).expect(VALID))
             }
