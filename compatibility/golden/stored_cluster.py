@@ -14,7 +14,7 @@ from pathlib import Path
 
 from answers import CREATED, EVERY_KEY, NO_KEY, Json, parsed, without_run_values
 from grpc_reads import GrpcReads
-from translation import as_recorded
+from translation import as_recorded, with_recorded_keys
 
 from testkit import Process, Processes, free_port, wait_for
 from testkit.browser import BrowserError
@@ -96,6 +96,8 @@ class StoredCluster(Servers):
         output = self._completed(self._translated(done.stdout, command), command)
         answer: dict[str, Json] = {"exit": done.returncode, "output": without_run_values(output, run_keys)}
         errors = [json.loads(line) for line in done.stderr.splitlines() if line.startswith("{")]
+        if self._prints_api_objects:
+            errors = [with_recorded_keys(line) for line in errors]
         # Lines about rejected groups had no reason in version 0.1.0.
         refusals = [line for line in errors if "reason" in line and "group_name" not in line]
         answer["reasons"] = [it["reason"] for it in refusals]
@@ -152,7 +154,7 @@ class StoredCluster(Servers):
             invited = process.stdout.readline()
             yield json.loads(invited)["token"]
             rest, _ = process.communicate(timeout=PATIENCE_S)
-            output = without_run_values(parsed(invited + rest, command), CREATED)
+            output = without_run_values(self._translated(invited + rest, command), CREATED)
             self.items[name] = {"exit": process.returncode, "output": output}
         finally:
             process.kill()

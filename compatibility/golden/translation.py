@@ -23,7 +23,7 @@ KEYS = {
     "user_id": "account_id",
     "username": "login_name",
 }
-ACTOR_KEYS = ("actor", "create_actor", "delete_actor")
+ACTOR_KEYS = ("actor", "create_actor", "delete_actor", "invited")
 ATTRIBUTES = {"username": "login_name", "full_name": "real_name", "email": "mail"}
 ROLES = {"admin": "operator"}
 KINDS = {"user": "account", "service_account": "account", "group": "group"}
@@ -44,7 +44,9 @@ MINUTES = {"d": 1440, "h": 60, "m": 1}
 def as_recorded(command: Sequence[str], line: Json) -> Json:
     """Adds the recorded keys to one line of a command's output."""
     translate = TRANSLATIONS.get(" ".join(command[:2])) or TRANSLATIONS.get(command[0])
-    return translate(with_recorded_terms(line)) if translate else line
+    if translate:
+        return translate(with_recorded_terms(line))
+    return with_recorded_keys(line) if isinstance(line, dict) else line
 
 
 def with_recorded_terms(value: Json, key: str = "") -> Json:
@@ -98,7 +100,8 @@ def string_lists(attributes: dict[str, Json]) -> dict[str, list[str]]:
 def strings(attribute: str, value: Json) -> list[str]:
     values = value if isinstance(value, list) else [value]
     texts = [str(item).lower() if isinstance(item, bool) else str(item) for item in values]
-    return [ROLES.get(text, text) for text in texts] if attribute == "role" else texts
+    terms = {"role": ROLES, "settings": ATTRIBUTES}.get(attribute, {})
+    return [terms.get(text, text) for text in texts]
 
 
 def deleted(line: Json) -> Json:
@@ -108,7 +111,9 @@ def deleted(line: Json) -> Json:
 
 def change(line: Json) -> Json:
     kinds = (kind for start, kind in DIRECTORY_KINDS.items() if line["display_name"].startswith(start))
+    is_revocation = line["kind"] == "directory" and line["display_name"].startswith("certificates of ")
     return line | {
+        "display_name": line["display_name"].replace(" admin ", " operator ", int(is_revocation)),
         "kind": next(kinds, "attribute") if line["kind"] == "directory" else KINDS[line["kind"]],
         "attributes": [attribute_change(row) for row in line["attributes"]],
         "members": [row | {"kind": KINDS[row["kind"]]} for row in line["members"]],
@@ -118,6 +123,17 @@ def change(line: Json) -> Json:
 def attribute_change(row: Json) -> Json:
     name = row["attribute"]
     return {"attribute": ATTRIBUTES.get(name, name)} | {key: strings(name, row[key]) for key in ("before", "after")}
+
+
+def imported(line: Json) -> Json:
+    return line | {"fields": [ATTRIBUTES.get(name, name) for name in line["fields"]]} if "fields" in line else line
+
+
+def with_recorded_keys(line: Json) -> Json:
+    """Translates a line of a command that prints no API object, or of standard error."""
+    line = aliased(line, login_name="username", has_mail="has_email", operator="admin", operator_link="admin_link")
+    is_error = "exit_code" in line
+    return line | {"metadata": with_recorded_keys(line["metadata"])} if is_error else line
 
 
 def attribute(line: Json) -> Json:
@@ -220,7 +236,7 @@ def for_each(translate: Callable[[Json], Json], commands: str) -> dict[str, Call
     return dict.fromkeys(commands.split(", "), translate)
 
 
-# By the first two words of a command, or else by the first. The output of other commands is compared as it is.
+# By the first two words of a command, or else by the first. Other commands only have some keys renamed.
 TRANSLATIONS: dict[str, Callable[[Json], Json]] = {
     **for_each(account, "create, lookup, reverse-lookup, modify, check-password, get users, get services, get all"),
     **for_each(account, "service create, service list, service show, service disable, service enable"),
@@ -231,11 +247,13 @@ TRANSLATIONS: dict[str, Callable[[Json], Json]] = {
     **for_each(lambda line: line, "group requests, token create, token list"),
     "access": access,
     "acme show": acme,
+    "admin invite": with_recorded_keys,
     "backup show": lambda line: line | {"settings": line},
     "cluster revoke": lambda rows: [row | {"role": ROLES.get(row["role"], row["role"])} for row in rows],
     "email show": lambda line: aliased(line, servers_with_own_mail="overridden_by") | {"mail": line},
     "get deleted": deleted,
     "get reserved": lambda line: aliased(line, owner_id="owner"),
+    "import": imported,
     "invitation list": lambda line: aliased(line, mail_address="email"),
     "logins": logins,
     "mfa list": lambda line: aliased(line, factors="methods"),

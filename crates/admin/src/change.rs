@@ -3,9 +3,13 @@
 use std::fmt;
 
 use quorid_api::{Attribute, AttributeEdit, proto::PropertyChange};
+use quorid_directory::Schema;
 use serde::Serialize;
 
-use crate::model::names::{apply_edit, values};
+use crate::{
+    json::terms::standard_value,
+    model::names::{apply_edit, values},
+};
 
 /// Maximum number of old or new values to display.
 const SHOWN_MAX: usize = 10;
@@ -53,6 +57,20 @@ impl Change {
         changes
     }
 
+    /// The change as output shows it, such as with `email` for `mail` and `admin` for `operator`.
+    #[must_use]
+    pub fn with_standard_terms(&self) -> Self {
+        let translate = |values: &[String]| {
+            let values = values.iter().map(|value| standard_value(&self.name, value));
+            values.map(str::to_owned).collect()
+        };
+        Self {
+            name: Schema::standard_name(&self.name).to_owned(),
+            old: translate(&self.old),
+            new: translate(&self.new),
+        }
+    }
+
     /// A change whose values are not shown.
     pub(crate) fn without_values(name: &str) -> Self {
         Self::between(name, &[], &[])
@@ -60,14 +78,15 @@ impl Change {
 }
 
 impl From<Change> for PropertyChange {
-    fn from(Change { name, old, new }: Change) -> Self {
+    fn from(change: Change) -> Self {
+        let Change { name, old, new } = change.with_standard_terms();
         Self { name, old, new }
     }
 }
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, old, new } = self;
+        let Self { name, old, new } = &self.with_standard_terms();
         let list = |values: &[String]| abbreviate(values, SHOWN_MAX);
         match (old.is_empty(), new.is_empty()) {
             (true, true) => write!(f, "{name}: changes"),
@@ -93,6 +112,18 @@ pub fn abbreviate<'a>(values: impl IntoIterator<Item = &'a String>, count_max: u
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_change_is_shown_with_the_standard_terms() {
+        for (name, value, expected) in [
+            ("mail", "a@x.de", "email: adds a@x.de"),
+            ("role", "operator", "role: adds admin"),
+            ("title", "operator", "title: adds operator"),
+        ] {
+            let change = Change::between(name, &[], &[value.to_owned()]);
+            assert_eq!(change.to_string(), expected);
+        }
+    }
 
     #[test]
     fn a_change_names_only_the_values_that_go_or_come() {

@@ -391,7 +391,7 @@ fn single_value(field: AccountField<'_>, values: Vec<String>) -> Result<String, 
         Ok([value]) => Ok(value),
         Err(values) => Err(format!(
             "{} has {} values instead of one",
-            field.name(),
+            Schema::standard_name(field.name()),
             values.len()
         )),
     }
@@ -406,7 +406,7 @@ fn set_once<T>(slot: &mut Option<T>, value: T, field: AccountField<'_>) -> Resul
 }
 
 fn given_twice(field: AccountField<'_>) -> String {
-    format!("{} is given twice", field.name())
+    format!("{} is given twice", Schema::standard_name(field.name()))
 }
 
 /// Message for a value that an account is imported without. A long value is shortened.

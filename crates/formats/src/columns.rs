@@ -157,7 +157,7 @@ impl<'s> AccountField<'s> {
 /// Names of the fields of users, separated by commas, for error messages.
 fn names(schema: &Schema) -> String {
     let names: Vec<_> = AccountField::for_users(schema)
-        .map(AccountField::name)
+        .map(|field| schema.shown_name(field.name()))
         .collect();
     names.join(", ")
 }
@@ -550,7 +550,7 @@ impl<'s> ImportColumnRules<'s> {
             && !self.ignored_others().is_empty()
             && !FULL_NAME_FIELDS.into_iter().any(has)
         {
-            return Err(missing_column("real_name"));
+            return Err(missing_column("full_name"));
         }
         Ok(())
     }
@@ -559,7 +559,11 @@ impl<'s> ImportColumnRules<'s> {
     /// a column provides a field, and `has_skipped` whether an unknown column was ignored.
     fn check_derivable(&self, has: impl Fn(&str) -> bool, has_skipped: bool) -> Result<(), String> {
         match &self.conventions.username {
-            Some(template) => match template.attributes().find(|name| !has(name)) {
+            Some(template) => match template
+                .attributes()
+                .find(|name| !has(name))
+                .map(Schema::standard_name)
+            {
                 Some(name) => Err(format!(
                     "the file has no usernames, and no column for {name} to derive them from; map one with --map \
                      COLUMN={name}, or use a different --username"
@@ -567,7 +571,7 @@ impl<'s> ImportColumnRules<'s> {
                 None => Ok(()),
             },
             None if defaults_to_email(has, has_skipped) => Ok(()),
-            None => Err(format!("{}, and {DERIVE}", missing_column("login_name"))),
+            None => Err(format!("{}, and {DERIVE}", missing_column("username"))),
         }
     }
 
@@ -817,7 +821,7 @@ pub(super) fn defaults_to_email(has: impl Fn(&str) -> bool, has_skipped: bool) -
 
 const AUTH0: &str =
     "this looks like an Auth0 CSV export, but only Auth0 JSON exports can be imported as is; ";
-const HEADER: &str = "the first line must name the columns, as in login_name,real_name,password; use --map for \
+const HEADER: &str = "the first line must name the columns, as in username,full_name,password; use --map for \
     columns with other names";
 
 /// Maximum number of ignored columns whose names are kept for the report.
@@ -860,7 +864,7 @@ fn missing_column(name: &str) -> String {
 }
 
 fn duplicate_field_error(one: &str, other: &str, field: AccountField<'_>) -> String {
-    let name = field.name();
+    let name = Schema::standard_name(field.name());
     format!("both columns `{one}` and `{other}` are read as {name}, which takes only one value")
 }
 
@@ -968,12 +972,12 @@ mod tests {
                 "`title` and `a` are read as title",
             ),
             (&["floor=title"], "login_name,floor", "both name"),
-            (&["a=real_name"], "a", "`login_name` is missing"),
+            (&["a=real_name"], "a", "`username` is missing"),
             (&["a=id"], "a,login_name,real_name", "only with --update"),
             (
                 &["E-mail=e-mail"],
                 "E-mail",
-                "`e-mail`; valid fields: login_name, real_name",
+                "`e-mail`; valid fields: username, full_name",
             ),
             (&["x=group_name"], "x", "`group_name`"),
             (

@@ -123,7 +123,7 @@ pub(super) fn line(
     // Only an absent or `null` username is rejected here. An empty one is left for the server to
     // reject.
     if account.login_name.is_empty() && !account.has_derived_name && !has("login_name") {
-        return Err(bad(format!("login_name is missing; {DERIVE}")));
+        return Err(bad(format!("username is missing; {DERIVE}")));
     }
     Ok(account)
 }

@@ -531,16 +531,16 @@ fn is_concurrent_change(effect: Effect, reason: &Reason) -> bool {
 /// an update finds no account for the line.
 fn check_new_account(line: &ParsedAccount) -> Result {
     if line.id.is_none() && line.login_name.is_empty() {
-        let why = "the line has neither an id nor a login_name";
+        let why = "the line has neither an id nor a username";
         return Err(Error::new(ErrorKind::InvalidLine, why));
     }
     let why = match (line.id, line.stated_full_name()) {
         (Some(id), _) if line.login_name.is_empty() => {
-            format!("there is no account {id}, and the line has no login_name to create one")
+            format!("there is no account {id}, and the line has no username to create one")
         }
         // Without a name and a password, the line is more likely a change with a mistyped username.
         (_, None) if !line.states_password() => format!(
-            "there is no account with the username `{}`, and the line has no real_name to create one",
+            "there is no account with the username `{}`, and the line has no full name to create one",
             line.login_name
         ),
         (_, _) => return Ok(()),

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorid_api::{Attribute, proto::SourceRun};
-use quorid_directory::UniqueValueKey;
+use quorid_directory::{Schema, UniqueValueKey};
 use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts, lines::InvalidImportLine};
 
 use super::{Import, ledger::Ledger, sync::Outcome};
@@ -284,12 +284,12 @@ impl ImportResult {
 
     /// The changes as the command line lists them.
     #[must_use]
-    pub fn shown_fields(&self) -> &[String] {
-        if self.member_summary.is_some() {
-            self.member_summary.as_slice()
-        } else {
-            &self.fields
+    pub fn shown_fields(&self) -> Vec<&str> {
+        if let Some(summary) = &self.member_summary {
+            return vec![summary.as_str()];
         }
+        let names = self.fields.iter();
+        names.map(|name| Schema::standard_name(name)).collect()
     }
 
     /// Notes that this group gets a member.

@@ -30,7 +30,14 @@ pub(super) fn translate<'a>(
         }
         Term::AttributeValue => {
             let attribute = sibling("attribute").map_or("", |number| message.text(number));
-            standard_value(attribute, text).into()
+            standard_changed_value(attribute, text).into()
+        }
+        Term::Certificates => {
+            if sibling("name").is_some_and(|number| message.text(number) == "certificates") {
+                standard_certificates(text).into()
+            } else {
+                text.into()
+            }
         }
     }
 }
@@ -60,12 +67,41 @@ pub fn standard_value<'a>(attribute: &str, value: &'a str) -> &'a str {
     }
 }
 
+/// Like [`standard_value`] for the history, where `settings` lists the site's changed settings.
+pub fn standard_changed_value<'a>(attribute: &str, value: &'a str) -> &'a str {
+    if attribute == "settings" && value == "mail" {
+        "email"
+    } else {
+        standard_value(attribute, value)
+    }
+}
+
+/// Returns `certificates of admin olga` for `certificates of operator olga`.
+pub fn standard_certificates(name: &str) -> String {
+    name.replacen("certificates of operator ", "certificates of admin ", 1)
+}
+
 #[cfg(test)]
 mod tests {
     use quorid_api::proto::{AttributeChange, Change};
     use serde_json::json;
 
     use crate::json::to_value;
+
+    #[test]
+    fn only_a_revocation_has_its_holder_renamed() {
+        for (name, expected) in [
+            ("certificates", "certificates of admin olga"),
+            ("groups/0199", "certificates of operator olga"),
+        ] {
+            let json = to_value(&Change {
+                name: name.to_owned(),
+                display_name: "certificates of operator olga".to_owned(),
+                ..Change::default()
+            });
+            assert_eq!(json["display_name"], expected);
+        }
+    }
 
     #[test]
     fn a_change_has_the_standard_terms() {
@@ -75,6 +111,7 @@ mod tests {
             ("login_name", false, "operator", "username", "operator"),
             ("role", false, "operator", "role", "admin"),
             ("role", false, "reader", "role", "reader"),
+            ("settings", false, "mail", "settings", "email"),
         ] {
             let json = to_value(&Change {
                 actor: "operator olga".to_owned(),

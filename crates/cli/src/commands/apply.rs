@@ -176,7 +176,7 @@ fn show_difference(
         "revision": change.revision,
         "time": time(change.time),
         "actor": quorid_admin::json::terms::standard_actor(&change.actor),
-        "actor_login_name": change.actor_login_name,
+        "actor_username": change.actor_login_name,
     })));
     let state = match difference.action {
         Action::Create | Action::Restore => "missing:",

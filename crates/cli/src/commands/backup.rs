@@ -371,6 +371,6 @@ fn to_json(backup: &VerifiedBackupSummary) -> Value {
         "has_cluster_secret": backup.cluster_secret().is_some(),
         "lacks_cluster_secret": backup.lacks_secret,
         "issuer": backup.issuer,
-        "has_mail": backup.has_mail,
+        "has_email": backup.has_mail,
     })
 }

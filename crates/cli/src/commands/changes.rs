@@ -8,7 +8,10 @@ use std::pin::pin;
 use clap::Args;
 use futures_util::StreamExt as _;
 use quorid_admin::{
-    json::{Json, terms::standard_value},
+    json::{
+        Json,
+        terms::{standard_certificates, standard_changed_value},
+    },
     site::settings::format_duration,
 };
 use quorid_api::{
@@ -276,7 +279,7 @@ pub(crate) fn summary(change: &Change) -> String {
     // For a change of the directory as a whole, `name` already says what kind of thing changed.
     match kind(&change.name) {
         "settings" | "level" | "reserved name" | "sso" => format!("{name} {done}"),
-        "certificates" => format!("{name} revoked"),
+        "certificates" => format!("{} revoked", standard_certificates(name)),
         "restore" => format!("{name} restored from a backup"),
         kind => format!("{kind} {name} {done}"),
     }
@@ -379,7 +382,7 @@ fn describe_values(change: &AttributeChange) -> String {
     let display = |values: &[String]| {
         let values = values
             .iter()
-            .map(|value| standard_value(&change.attribute, value));
+            .map(|value| standard_changed_value(&change.attribute, value));
         let values: Vec<_> = values.map(escape).collect();
         values.join(", ")
     };

@@ -326,7 +326,7 @@ async fn join_as_admin(
     let config = folder.dir.join("client.toml");
     let path = escape_path(&config);
     let text = format!("credentials for admin {name} saved to {path}; try: quorid cluster status");
-    out.result(&json!({ "operator": name, "config": config }), text)
+    out.result(&json!({ "admin": name, "config": config }), text)
 }
 
 /// Client with which an invitee sends requests to the command that invited it.

@@ -6,13 +6,14 @@
 use std::{io, path::Path};
 
 use quorid_admin::{
-    Files as _,
+    Change, Files as _,
     document::{
         difference::{Action, Difference},
         file::Document,
         plan::Progress,
     },
 };
+use quorid_directory::Schema;
 use quorid_formats::text::read_text;
 use serde_json::{Value, json};
 
@@ -89,13 +90,21 @@ impl Progress for Printer<'_> {
     }
 }
 
+/// Names of the properties that change.
+fn fields(difference: &Difference) -> Vec<&str> {
+    let names = difference.fields().into_iter();
+    names.map(Schema::standard_name).collect()
+}
+
 pub(crate) fn to_json(difference: &Difference) -> Value {
+    let changes = difference.changes.iter();
+    let changes: Vec<_> = changes.map(Change::with_standard_terms).collect();
     json!({
         "kind": difference.kind,
         "name": difference.name,
         "action": difference.action.verb(),
-        "fields": difference.fields(),
-        "changes": difference.changes,
+        "fields": fields(difference),
+        "changes": changes,
         "members": difference.members,
     })
 }
@@ -105,7 +114,7 @@ pub(crate) fn to_text(difference: &Difference, prefix: &str) -> String {
     let text = format!("{prefix} the {} {}", difference.kind, difference.name);
     let mut text = text.trim_end().to_owned();
     if difference.action == Action::Change {
-        text += &format!(": {}", difference.fields().join(", "));
+        text += &format!(": {}", fields(difference).join(", "));
     }
     match difference.members {
         0 => {}

@@ -7,7 +7,7 @@ mod problem;
 use std::{collections::BTreeMap, fmt, io};
 
 pub(crate) use cause::Cause;
-use quorid_admin::ErrorKind;
+use quorid_admin::{ErrorKind, json::shape::standard_name};
 use quorid_api::{Code, Error, InvalidServer, Reason, Rejected, TlsError, Unavailable};
 use quorid_frontend::metrics::code_name;
 use quorid_lab::{LabError, terminal::escape, testbed::TestbedError};
@@ -209,12 +209,16 @@ impl CommandFailure {
 
     /// The failure as JSON, which `--output json` prints on standard error.
     pub(crate) fn to_json(&self) -> Value {
+        let metadata = self.metadata.iter();
+        let metadata: BTreeMap<_, _> = metadata
+            .map(|(key, value)| (standard_name(key), value))
+            .collect();
         json!({
             "code": code_name(self.code),
             "reason": self.cause.as_str(),
             "message": self.message,
             "hints": self.hints,
-            "metadata": self.metadata,
+            "metadata": metadata,
             "outcome_unknown": self.outcome_unknown,
             "exit_code": self.exit as u8,
         })

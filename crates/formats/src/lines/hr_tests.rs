@@ -288,7 +288,7 @@ fn email_is_the_username_unless_a_skipped_column_may_hold_it() {
     let why = read("Konto,First Name,Email\n", &ignoring_others()).unwrap_err();
     assert!(why.contains("--username"), "{why}");
     let why = read("Employee #,First Name\n", &preset(Preset::Bamboohr)).unwrap_err();
-    assert!(why.contains("--map COLUMN=mail"), "{why}");
+    assert!(why.contains("--map COLUMN=email"), "{why}");
 }
 
 #[test]

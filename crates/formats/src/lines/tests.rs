@@ -227,7 +227,7 @@ fn invalid_csv_header_is_refused() {
             "login_name,floor,real_name\n",
             "column not recognized: `floor`",
         ),
-        ("real_name,password\n", "`login_name` is missing"),
+        ("real_name,password\n", "`username` is missing"),
         ("login_name,real_name,login_name\n", "twice"),
         ("login_name,\"real_name\n", "never closed"),
     ] {
@@ -545,7 +545,7 @@ fn duplicate_values_and_wrong_types_in_json_are_refused() {
     for (text, part) in [
         (
             r#"{"login_name":"a","real_name":"A","nick":"B"}"#,
-            "real_name is given twice",
+            "full_name is given twice",
         ),
         (
             r#"{"login_name":"a","login_name":"b"}"#,

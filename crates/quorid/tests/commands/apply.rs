@@ -197,7 +197,7 @@ async fn a_check_names_who_made_a_difference_and_pruning_spares_what_the_file_ne
         (exit, names(&found)),
         (1, vec!["change group writers".to_owned()])
     );
-    assert_eq!(found[0]["last_change"]["actor_login_name"], "ana");
+    assert_eq!(found[0]["last_change"]["actor_username"], "ana");
 
     let smaller = FILE
         .replace("member_services = [\"backup\"]\n", "")

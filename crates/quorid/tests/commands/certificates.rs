@@ -107,7 +107,7 @@ async fn a_revoked_admin_is_out_at_once_and_back_with_another_certificate() {
     let until = told.split_whitespace().last().expect("a time");
     let until = until.trim_end_matches('Z');
     let changes = directory.succeed(&["changes"]);
-    let recorded = format!("operator ana revoked: issued until: {until}");
+    let recorded = format!("admin ana revoked: issued until: {until}");
     assert!(changes.contains(&recorded), "{changes}");
     // Servers refuse the revoked certificate on the connection that is open already, and on a new
     // connection.

@@ -77,7 +77,7 @@ async fn a_hyphen_is_standard_output_and_so_is_its_name_under_dev() {
     let output = directory.run(&["import", &bad, "--rejected", "-"]);
     let rejected = String::from_utf8_lossy(&output.stdout);
     assert!(
-        rejected.starts_with("line,login_name,reason,message\n2,b d,"),
+        rejected.starts_with("line,username,reason,message\n2,b d,"),
         "{rejected}"
     );
     assert_eq!(rejected.lines().count(), 2);

@@ -252,8 +252,8 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
     let lines = String::from_utf8_lossy(&dry.stdout).into_owned();
     for line in [
         "line 2 (ana): unchanged",
-        "line 3 (ben): would be updated: real_name, mail, title",
-        "line 4 (cleo): would be created with login_name, real_name, mail, posix_number, password",
+        "line 3 (ben): would be updated: full_name, email, title",
+        "line 4 (cleo): would be created with username, full_name, email, posix_number, password",
         "line 12 (cleo): unchanged",
     ] {
         assert!(lines.contains(line), "{line} in {lines}");

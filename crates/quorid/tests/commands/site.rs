@@ -127,7 +127,7 @@ async fn email_is_set_for_all_servers_once_it_works_and_its_password_stays_secre
     );
     let backup = zstd::decode_all(fs::File::open(file).expect("a backup")).expect("zstd");
     let changes = directory.all_changes();
-    assert!(changes.contains(r#""after":["mail"]"#), "{changes}");
+    assert!(changes.contains(r#""after":["email"]"#), "{changes}");
     let logs = (1..=3).map(|number| {
         fs::read_to_string(directory.file(&format!("s{number}.log"))).expect("a log")
     });
@@ -244,7 +244,7 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
         files[1].display()
     ));
     assert_eq!(
-        [&newest["has_cluster_secret"], &newest["has_mail"]],
+        [&newest["has_cluster_secret"], &newest["has_email"]],
         [true, true]
     );
 }

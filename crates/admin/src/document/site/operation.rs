@@ -65,7 +65,10 @@ fn email_step(
         mail_secret: reveal(secret),
         ..ChangeSiteRequest::default()
     };
-    step("mail", entry.map(|entry| &entry.place), changes, request)
+    let mut step = step("mail", entry.map(|entry| &entry.place), changes, request)?;
+    // Only the table in a file is called `mail`.
+    step.difference.kind = "email";
+    Some(step)
 }
 
 /// Like [`email_step`], for the table `[backups]`.

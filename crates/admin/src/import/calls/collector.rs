@@ -319,15 +319,13 @@ fn item(action: Action, name: &str, changes: Vec<Change>) -> PlanItem {
 
 /// The new values come from the server's responses, which never have a password.
 fn property(object: &ImportResult, field: &str) -> Change {
-    let stored = || values(&object.attributes, field).to_vec();
-    let (name, new) = match field {
-        "login_name" => ("username", vec![object.name.clone()]),
-        "real_name" => ("full_name", vec![object.real_name.clone()]),
-        "mail" => ("email", stored()),
-        "members" => ("members", object.new_members.clone()),
-        _ => (field, stored()),
+    let new = match field {
+        "login_name" => vec![object.name.clone()],
+        "real_name" => vec![object.real_name.clone()],
+        "members" => object.new_members.clone(),
+        _ => values(&object.attributes, field).to_vec(),
     };
-    Change::between(name, &[], &new)
+    Change::between(field, &[], &new)
 }
 
 fn flag(name: &str, value: bool) -> Change {

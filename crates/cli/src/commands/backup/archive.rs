@@ -13,6 +13,7 @@ use std::{
 
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount, ProgressBar};
+use quorid_admin::json::terms::standard_actor;
 use quorid_directory::Time;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use quorid_server::{
@@ -326,7 +327,7 @@ fn report_later_revocations(later: &LaterRevocations, out: CliOutputWriter) {
         ));
     }
     for revocation in &later.certificates {
-        let holder = &revocation.holder;
+        let holder = standard_actor(&revocation.holder.to_string()).into_owned();
         out.note(&format!(
             "certificates of {holder} were revoked later, and stay revoked"
         ));

@@ -192,7 +192,7 @@ pub(crate) async fn admin(args: InviteAdminArgs, context: &Context) -> CommandRe
     inviter.certify().await?;
     inviter.confirm_joined().await;
     let text = format!("{} is now an admin", escape(&name));
-    context.out.result(&json!({ "operator": name }), text)
+    context.out.result(&json!({ "admin": name }), text)
 }
 
 /// Adds a running server to the cluster. Returns when a voter has received the whole directory; a

@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use quorid_admin::json::terms::standard_actor;
 use quorid_api::{
     Revocation, pem,
     proto::{ListRevocationsRequest, RevokeCertificatesRequest, revocation::Holder},
@@ -54,11 +55,10 @@ enum HolderRole {
 }
 
 impl HolderRole {
-    /// The holder as a certificate names it. Certificates call an admin `operator`.
     fn label(self, name: &str) -> String {
         match self {
             Self::Server => format!("server {name}"),
-            Self::Admin => format!("operator {name}"),
+            Self::Admin => format!("admin {name}"),
         }
     }
 
@@ -116,21 +116,20 @@ pub(super) async fn wait_for_next_second(revoked_ms: u64) {
 fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
     let chain = pem::certificates("the --except certificate", file)
         .map_err(|error| CommandFailure::usage(error.to_string()))?;
-    let issued = chain.first().and_then(tls::issuance_of);
-    match issued {
-        Some(issued) if issued.holder.to_string() == holder => {
-            Ok(issued.issued_at.0.saturating_sub(1))
-        }
-        Some(issued) => Err(CommandFailure::usage(format!(
-            "{} is the certificate of {}, not of {holder}",
-            file.display(),
-            escape(&issued.holder.to_string())
-        ))),
-        None => Err(CommandFailure::usage(format!(
-            "{} is neither a server certificate nor an admin certificate",
-            file.display()
-        ))),
+    let file = file.display();
+    let Some(issued) = chain.first().and_then(tls::issuance_of) else {
+        let why = format!("{file} is neither a server certificate nor an admin certificate");
+        return Err(CommandFailure::usage(why));
+    };
+    let found = standard_actor(&issued.holder.to_string()).into_owned();
+    if found != holder {
+        let why = format!(
+            "{file} is the certificate of {}, not of {holder}",
+            escape(&found)
+        );
+        return Err(CommandFailure::usage(why));
     }
+    Ok(issued.issued_at.0.saturating_sub(1))
 }
 
 fn show(revoked: &[Revocation], context: &Context) -> CommandResult {

@@ -80,7 +80,7 @@ pub(super) async fn approve(args: AnswerArgs, context: &Context) -> CommandResul
 pub(super) async fn deny(args: AnswerArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
     answer(&args, false, context).await?;
-    context.report("refused", name, format!("denied the request from {name}"))
+    context.report("denied", name, format!("denied the request from {name}"))
 }
 
 async fn answer(args: &AnswerArgs, approve: bool, context: &Context) -> CommandResult {

@@ -115,7 +115,7 @@ impl ImportReporter {
         is_dry_run: bool,
     ) -> CommandResult<Self> {
         if let Some(file) = &mut file {
-            file.add(&csv_line(&["line", "login_name", "reason", "message"]))?;
+            file.add(&csv_line(&["line", "username", "reason", "message"]))?;
         }
         Ok(Self {
             out,
@@ -180,7 +180,7 @@ impl ImportReporter {
         let text = if self.out.is_json() {
             let mut rejected = json!({
                 "line": position.line,
-                "login_name": line.login_name,
+                "username": line.login_name,
                 "reason": line.cause.as_str(),
                 "message": line.message,
             });
@@ -352,7 +352,7 @@ impl Report for ImportReporter {
         let text = if self.out.is_json() {
             to_json(&json!({
                 "line": position.line,
-                "login_name": object.name,
+                "username": object.name,
                 "action": match object.effect {
                     Effect::Created => "create",
                     Effect::Updated => "update",
@@ -369,7 +369,7 @@ impl Report for ImportReporter {
     fn deleted(&mut self, username: &str) -> CommandResult {
         self.totals.deleted += 1;
         let text = match (self.out.is_json(), self.is_dry_run) {
-            (true, _) => to_json(&json!({"login_name": username, "action": "delete"}))?,
+            (true, _) => to_json(&json!({"username": username, "action": "delete"}))?,
             (false, true) => format!("{} would be deleted", escape(username)),
             (false, false) => format!("{} was deleted", escape(username)),
         };
@@ -380,7 +380,7 @@ impl Report for ImportReporter {
         self.totals.losses += 1;
         let text = if self.out.is_json() {
             let action = if loss.is_disabled { "disable" } else { "leave" };
-            to_json(&json!({"login_name": username, "action": action, "groups": loss.groups}))?
+            to_json(&json!({"username": username, "action": action, "groups": loss.groups}))?
         } else {
             let disable = loss.is_disabled.then(|| "disable".to_owned());
             let removals = loss.groups.iter().map(|name| format!("remove from {name}"));
@@ -585,7 +585,7 @@ mod tests {
         assert!(failure.message.contains("1 line was rejected"));
         let text = std::fs::read_to_string(path).unwrap();
         assert!(
-            text.starts_with("line,login_name,reason,message\n2,\"'=a\"\"b\","),
+            text.starts_with("line,username,reason,message\n2,\"'=a\"\"b\","),
             "{text}"
         );
     }

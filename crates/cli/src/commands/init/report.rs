@@ -68,7 +68,7 @@ impl Report<'_> {
                 "config": self.installed.config(),
                 "authority_key": ca_key,
                 "process": self.started.as_ref().and_then(LaunchMethod::process),
-                "operator_link": self.link.as_ref().map(|link| &link.url),
+                "admin_link": self.link.as_ref().map(|link| &link.url),
                 "url": self.url.map(ToString::to_string),
                 "proxy": self.proxy,
                 "backup_directory": backup_dir,

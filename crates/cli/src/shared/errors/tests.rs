@@ -142,7 +142,7 @@ fn json_has_code_reason_message_and_metadata() {
     assert_eq!(json["code"], "ALREADY_EXISTS");
     assert_eq!(json["reason"], "LOGIN_NAME_TAKEN");
     assert_eq!(json["message"], "no");
-    assert_eq!(json["metadata"]["login_name"], "ana");
+    assert_eq!(json["metadata"]["username"], "ana");
     assert_eq!(json["exit_code"], 1);
 }
 

@@ -5,7 +5,7 @@
 
 use std::fs;
 
-use quorid_admin::site::settings::format_duration;
+use quorid_admin::{json::terms::standard_role, site::settings::format_duration};
 use quorid_directory::{
     DirectorySetting, ObjectKind, Schema, SettingValueUnit, VisibleAttributes, app_options::flags,
 };
@@ -110,7 +110,7 @@ fn the_table_of_attributes_is_current() {
             (most, _) => format!("up to {most}"),
         };
         [
-            Fact(format!("`{}`", row.name)),
+            Fact(format!("`{}`", Schema::standard_name(&row.name))),
             Fact(
                 accounts
                     .into_iter()
@@ -121,7 +121,7 @@ fn the_table_of_attributes_is_current() {
             Fact(values),
             Prose(flag.map_or_else(String::new, |(_, flag)| inline(flag.help))),
             Fact(if row.unique { "yes" } else { "" }.to_owned()),
-            Fact(row.changed_by.as_str().to_owned()),
+            Fact(standard_role(row.changed_by.as_str()).to_owned()),
         ]
     });
     let columns = [

@@ -84,10 +84,7 @@ fn joining_servers_get_the_domain_and_the_email_settings() {
         relay.local_addr().expect("bound")
     );
     let s1 = Started::by(&first, &init);
-    let path = s1
-        .text("operator_link")
-        .strip_prefix(URL)
-        .expect("the name");
+    let path = s1.text("admin_link").strip_prefix(URL).expect("the name");
     assert!(path.starts_with("/console/welcome/"), "{path}");
     let welcome = get(connect(ports[0]), path);
     assert!(!welcome.starts_with("HTTP/1.1 4"), "{welcome}");

@@ -110,7 +110,7 @@ fn comparable_output(mut said: Said) -> Said {
     for key in ["dry_run", "is_preview", "request", "end_time", "seconds"] {
         said.summary[key].take();
     }
-    said.rest.retain(|line| line.contains(r#""login_name":"#));
+    said.rest.retain(|line| line.contains(r#""username":"#));
     said.rest.sort();
     said
 }

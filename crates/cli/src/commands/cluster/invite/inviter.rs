@@ -10,6 +10,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use quorid_admin::json::terms::standard_actor;
 use quorid_api::{
     ClusterView, Endpoint, Error, pem,
     proto::{
@@ -139,7 +140,7 @@ impl<'a> InviterSession<'a> {
         let token = self.invitation.token();
         let expires = time_of_seconds(self.invitation.expires);
         if self.context.out.is_json() {
-            let invited = self.invited.to_string();
+            let invited = standard_actor(&self.invited.to_string()).into_owned();
             let json = json!({ "invited": invited, "token": token, "expires": expires });
             return self.context.out.json(&json);
         }
