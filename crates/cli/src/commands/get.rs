@@ -164,7 +164,7 @@ async fn list(
     out.flush()
 }
 
-/// Like [`list`], but the text is a table.
+/// Like [`list`], but the text is a table, sorted by username.
 pub(crate) async fn table(
     kinds: AccountKinds,
     columns: &[TextColumn<Account>],
@@ -175,11 +175,18 @@ pub(crate) async fn table(
     if context.out.is_json() {
         return list(kinds, Text::AllFields, filter, read, context).await;
     }
+    // Keep only the cells, because a million whole accounts would take too much memory.
+    let accounts = context.client.accounts_of(kinds, filter, read);
+    let rows = accounts.map_ok(|account| {
+        let cells: Vec<_> = columns.iter().map(|(_, cell)| cell(&account)).collect();
+        (account.login_name.to_lowercase(), cells)
+    });
+    let mut rows: Vec<_> = rows.try_collect().await?;
+    rows.sort_unstable();
     let headers: Vec<_> = columns.iter().map(|(header, _)| *header).collect();
     let mut table = TextTable::new(&headers);
-    let mut accounts = pin!(context.client.accounts_of(kinds, filter, read));
-    while let Some(account) = accounts.try_next().await? {
-        table.row(columns.iter().map(|(_, cell)| cell(&account)));
+    for (_, cells) in rows {
+        table.row(cells);
     }
     context.out.line(table.to_string())
 }

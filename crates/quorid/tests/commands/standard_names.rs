@@ -48,6 +48,12 @@ async fn commands_take_an_email_address_for_a_user() {
         "USERNAME  FULL NAME  EMAIL            STATUS\nana       Ana        ana@example.org  disabled\n"
     );
 
+    run("user create Zoe Zoe");
+    run("user create abe Abe");
+    let users = run("user list");
+    let names = users.lines().filter_map(|row| row.split(' ').next());
+    assert!(names.eq(["USERNAME", "abe", "ana", "Zoe"]), "{users}");
+
     run("group modify staff --set role=admin");
     let staff = run("group show staff");
     let mut rows = staff.lines();
