@@ -20,7 +20,7 @@ use crate::{
         import::{ImportGroupsArgs, import_groups},
     },
     shared::{
-        assignment::{AttributeChangeOptions, InitialAttributes},
+        assignment::{AttributeChangeOptions, InitialAttributes, suggest_clear},
         consistency::ConsistencyOptions,
         context::Context,
         errors::{CommandFailure, CommandResult},
@@ -276,7 +276,15 @@ async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
         return Err(CommandFailure::usage("no changes specified")
             .hint("--set, --clear, --add-member or --remove-member"));
     }
-    update(args.group_name, edits, members, args.options, context).await
+    update(
+        args.group_name,
+        edits.clone(),
+        members,
+        args.options,
+        context,
+    )
+    .await
+    .map_err(|failure| suggest_clear(failure, &edits))
 }
 
 impl MembershipArgs {

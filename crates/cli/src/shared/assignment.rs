@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use quorid_api::{Attribute, AttributeEdit};
+use quorid_api::{Attribute, AttributeEdit, Reason};
+
+use super::errors::{Cause, CommandFailure};
 
 /// Name and value of an attribute, parsed from an option such as `--set email=ana@example.org`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,6 +109,18 @@ impl AttributeChangeOptions {
         let posix = self.posix.then(|| AttributeEdit::assign("posix_number"));
         let edits = clear.chain(set).chain(add).chain(remove);
         edits.chain(posix).collect()
+    }
+}
+
+/// Adds a hint if the edits were rejected and one has an empty value, as in `--set title=`.
+pub(crate) fn suggest_clear(failure: CommandFailure, edits: &[AttributeEdit]) -> CommandFailure {
+    let is_empty = |edit: &&AttributeEdit| edit.values.iter().any(|value| value.trim().is_empty());
+    match edits.iter().find(is_empty) {
+        Some(edit) if failure.cause == Cause::from(Reason::InvalidValue) => failure.hint(format!(
+            "--clear {}, to remove the attribute",
+            edit.attribute
+        )),
+        Some(_) | None => failure,
     }
 }
 

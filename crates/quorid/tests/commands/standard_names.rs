@@ -66,6 +66,11 @@ async fn commands_take_an_email_address_for_a_user() {
         directory.group("staff")["attributes"]["role"],
         json!(["admin"])
     );
+    for object in ["user modify ana", "group modify staff"] {
+        let output = directory.run(&words(&format!("{object} --set description=")));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(errors.contains("--clear description"), "{errors}");
+    }
     run("user delete ana@example.org");
     let (code, _) = directory.refuse(&words("user disable ana@example.org"));
     assert_eq!(code, Some(3));

@@ -8,7 +8,7 @@ use quorid_admin::{
 use quorid_api::{Error, Password, PasswordChange, Read, Reason, UpdateAccount};
 
 use crate::shared::{
-    assignment::AttributeChangeOptions,
+    assignment::{AttributeChangeOptions, suggest_clear},
     context::Context,
     errors::{CommandFailure, CommandResult},
     objects::Printer,
@@ -95,8 +95,9 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
         change.current_password = password;
         client.update_account(change).await
     };
-    let account =
-        with_current_password(current_password, &args.old_login_name, context, send).await?;
+    let account = with_current_password(current_password, &args.old_login_name, context, send)
+        .await
+        .map_err(|failure| suggest_clear(failure, &change.edits))?;
     context.out.warn_all(warnings.0);
     let warnings = after_renaming(&args.old_login_name, &account, &context.client).await;
     context.out.warn_all(warnings);
