@@ -124,21 +124,17 @@ pub(crate) fn account_text(account: &Account) -> String {
     rows.push_if(account.kind == SERVICE, KIND, SERVICE);
     push_attributes(&mut rows, &account.attributes, &account.referenced);
     rows.all("member of", &account.groups);
-    let actors = &account.actors;
-    let created = stamp(
+    let created = (
         account.create_time,
-        &account.create_actor,
-        &account.create_address,
-        actors,
+        &*account.create_actor,
+        &*account.create_address,
     );
-    let changed = stamp(
+    let changed = (
         account.update_time,
-        &account.update_actor,
-        &account.update_address,
-        actors,
+        &*account.update_actor,
+        &*account.update_address,
     );
-    rows.push("created", &created);
-    rows.push("changed", &changed);
+    push_stamps(&mut rows, created, changed, &account.actors);
     rows.push("last login", day(&time(account.last_login_day)));
     rows.push("password", yes_or_no(account.has_password));
     rows.push("etag", &account.etag);
@@ -151,21 +147,17 @@ fn group_text(group: &Group, members: &[Member]) -> String {
     rows.push("group name", &group.group_name);
     push_attributes(&mut rows, &group.attributes, &group.referenced);
     rows.all("member of", &group.groups);
-    let actors = &group.actors;
-    let created = stamp(
+    let created = (
         group.create_time,
-        &group.create_actor,
-        &group.create_address,
-        actors,
+        &*group.create_actor,
+        &*group.create_address,
     );
-    let changed = stamp(
+    let changed = (
         group.update_time,
-        &group.update_actor,
-        &group.update_address,
-        actors,
+        &*group.update_actor,
+        &*group.update_address,
     );
-    rows.push("created", &created);
-    rows.push("changed", &changed);
+    push_stamps(&mut rows, created, changed, &group.actors);
     rows.push("etag", &group.etag);
     for member in members {
         // The origin of a member that was only added manually is not worth showing.
@@ -184,18 +176,24 @@ fn group_text(group: &Group, members: &[Member]) -> String {
     rows.to_text()
 }
 
-/// Formats `TIME by AUTHOR from ADDRESS`, without the unknown parts.
-fn stamp(
-    at: Option<Timestamp>,
-    actor: &str,
-    address: &str,
+/// The time, actor and IP address of a change.
+type Stamp<'a> = (Option<Timestamp>, &'a str, &'a str);
+
+/// Adds rows of the form `TIME by AUTHOR from ADDRESS`, without the unknown parts.
+fn push_stamps(
+    rows: &mut Fields,
+    created: Stamp<'_>,
+    changed: Stamp<'_>,
     actors: &[ReferencedAccount],
-) -> String {
-    // If the author is an account, `actor` is `account ID`.
-    let account = actors.iter().find(|known| actor.ends_with(&known.id));
-    let username = account.map_or("", |account| account.login_name.as_str());
-    let by = prefixed(" by ", &author(actor, username));
-    format!("{}{by}{}", time(at), prefixed(" from ", address))
+) {
+    for (label, (at, actor, address)) in [("created", created), ("changed", changed)] {
+        // If the author is an account, `actor` is `account ID`.
+        let account = actors.iter().find(|known| actor.ends_with(&known.id));
+        let username = account.map_or("", |account| account.login_name.as_str());
+        let by = prefixed(" by ", &author(actor, username));
+        let from = prefixed(" from ", address);
+        rows.push(label, &format!("{}{by}{from}", time(at)));
+    }
 }
 
 /// Adds a row for each value: the built-in attributes in the order of the schema, then the others
