@@ -3,8 +3,8 @@
 //! The rules and the console's forms read this table. A row with a [`Flag`] also defines a key in
 //! files and exports, and connects it to the field of `App` with that name.
 //!
-//! To add a boolean option, give it a row in `model/schema/builtin.rs`, a constant in
-//! `model/schema/numbers.rs`, a row here, and a field with `ui` in `apps.proto`. Then run
+//! To add a boolean option, give it a row in `model/schema/builtin.rs`, a row here,
+//! and a field with `ui` in `apps.proto`. Then run
 //! `make surface reference`.
 
 use super::app::{Kind, Protocol};

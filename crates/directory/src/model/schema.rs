@@ -4,7 +4,6 @@
 
 mod builtin;
 mod fields;
-mod numbers;
 
 use std::{
     borrow::Cow,
@@ -12,8 +11,8 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
+pub use builtin::*;
 pub use fields::{Field, Section};
-pub use numbers::*;
 use strum::IntoStaticStr;
 
 use crate::{
@@ -21,6 +20,9 @@ use crate::{
     model::{object::ObjectKind, syntax::AttributeSyntax, truncate},
     permissions::Role,
 };
+
+/// Parent of the home directory of an account that has a POSIX number but no stored one.
+pub const DEFAULT_HOME_PREFIX: &str = "/home/";
 
 /// The attributes whose stored name is not the standard one, as (stored, standard).
 const STANDARD_NAMES: [(&str, &str); 3] = [
