@@ -5,7 +5,9 @@
 
 use std::sync::LazyLock;
 
-use quorid_directory::app_options::flags;
+use quorid_directory::app_options::KEYS;
+
+use crate::model::names::default_name;
 
 pub(crate) const DESCRIPTION: &str = "description";
 pub const REDIRECT_URI: &str = "redirect_uri";
@@ -24,7 +26,6 @@ pub const API_SCOPE: &str = "api_scope";
 pub const CALLS_API: &str = "calls_api";
 pub const CLAIM: &str = "claim";
 pub const STAFF_CLAIM: &str = "staff_claim";
-pub const GROUP_FILTER: &str = "group_filter";
 pub const SUBJECT: &str = "subject";
 pub const CLIENT_ALIAS: &str = "client_alias";
 pub const CLIENT_KEY: &str = "client_key";
@@ -47,7 +48,6 @@ pub(crate) const SAML_LOGOUT_POST: &str = "saml_logout_post";
 pub(crate) const SAML_LOGOUT_URL: &str = "saml_logout_url";
 pub const SAML_SCOPE: &str = "saml_scope";
 pub(crate) const TOKEN_FORMAT: &str = "token_format";
-pub const SAML_RELAY_STATE: &str = "saml_relay_state";
 /// Name of the group attribute that lists the apps to which the group's members may log in.
 pub const OPENS_APP: &str = "opens_app";
 /// Name of the group attribute that lists the scopes and roles of the group's members.
@@ -56,34 +56,13 @@ pub const GRANTS: &str = "grants";
 /// Any one of these attributes makes a service account usable as an app, an API or an M2M app.
 pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
-/// The attributes for which a spec has dedicated keys, with these keys. Flags have their own table.
-const KEYS: &[(&str, &str)] = &[
-    (ACCESS_TOKEN_LIFETIME, "access_token_lifetime"),
-    (API_ADDRESS, "api"),
+/// The attributes that fields of `AppSpec` set, with their keys.
+const FIELDS: [(&str, &str); 5] = [
     (API_SCOPE, "scopes"),
-    (APP_NAME, "display_name"),
-    (CALLS_API, "calls"),
-    (CLAIM, "claims"),
-    (CLIENT_ALIAS, "client_ids"),
-    (CLIENT_FLOW, "flows"),
-    (CLIENT_KEYS_ADDRESS, "keys_url"),
-    (GROUP_FILTER, "group_filter"),
-    (ID_TOKEN_LIFETIME, "id_token_lifetime"),
     (LOGOUT_NOTICE_ADDRESS, "logout_notice_address"),
     (LOGOUT_URI, "logout_uris"),
-    (MAPPED_CLAIM, "mapped_claims"),
     (OPEN_TO, "everybody"),
     (REDIRECT_URI, "redirect_uris"),
-    (REFRESH_TOKEN_LIFETIME, "refresh_token_lifetime"),
-    (SAML_ATTRIBUTE, "saml_attributes"),
-    (SAML_ENTITY, "saml_entity"),
-    (SAML_KEY, "saml_key"),
-    (SAML_RELAY_STATE, "saml_relay_state"),
-    (SAML_SCOPE, "saml_scope"),
-    (SIGNING_ALGORITHM, "signing_algorithm"),
-    (STAFF_CLAIM, "staff_claims"),
-    (SUBJECT, "subject"),
-    (WORKLOAD, "workloads"),
 ];
 
 /// The attributes for which a spec has dedicated keys, in alphabetical order.
@@ -101,6 +80,8 @@ pub(super) fn spec_key(attribute: &str) -> Option<&'static str> {
 }
 
 fn keys() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let flag_keys = flags().map(|(option, flag)| (option.name(), flag.key));
-    KEYS.iter().copied().chain(flag_keys)
+    let options = KEYS
+        .iter()
+        .map(|&(key, number)| (default_name(number), key));
+    FIELDS.into_iter().chain(options)
 }

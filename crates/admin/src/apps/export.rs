@@ -9,15 +9,9 @@ use quorid_directory::{
 use quorid_presets::SsoAppPreset;
 
 use super::{
-    attribute::{
-        ACCESS_TOKEN_LIFETIME, API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS,
-        CLIENT_FLOW, CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
-        LOGOUT_URI, MAPPED_CLAIM, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE,
-        SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SIGNING_ALGORITHM, STAFF_CLAIM,
-        SUBJECT, WORKLOAD,
-    },
+    attribute::{APP_ADDRESS, CALLS_API, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, REDIRECT_URI},
     groups::{AppGroups, Grants},
-    spec::{AppSpec, Flags, parse_url},
+    spec::{AppSpec, Options, parse_url},
     stored::{is_client, to_service, values},
 };
 use crate::{
@@ -61,7 +55,6 @@ impl Exporter {
 
     /// The options of an app whose attributes have their default names.
     pub(super) fn spec(&self, app: &Account, services: &[Account]) -> AppSpec {
-        let list = |attribute| non_default(values(app, attribute).to_vec());
         let one = |attribute| values(app, attribute).first().cloned();
         let stored = to_service(app);
         let Grants { api_scopes, roles } = Grants::read(app, &self.access);
@@ -88,56 +81,39 @@ impl Exporter {
             // and add its URLs.
             preset: SsoAppPreset::named(&app.login_name).map(|_| String::new()),
             url: one(APP_ADDRESS).and_then(|address| exported_url(&address)),
-            redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
-            logout_uris: list(LOGOUT_URI).unwrap_or_default(),
+            redirect_uris: values(app, REDIRECT_URI).to_vec(),
+            logout_uris: values(app, LOGOUT_URI).to_vec(),
             logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
             groups: is_audience.then(|| self.access.group_names(app)),
             // Needed only without groups, to tell access for everybody from access for nobody.
             everybody: (is_audience && open_to.groups().is_empty())
                 .then_some(open_to == OpenTo::Everybody),
-            flows: list(CLIENT_FLOW),
-            flags: exported_flags(&stored),
-            display_name: one(APP_NAME),
-            id_token_lifetime: one(ID_TOKEN_LIFETIME),
-            access_token_lifetime: one(ACCESS_TOKEN_LIFETIME),
-            refresh_token_lifetime: one(REFRESH_TOKEN_LIFETIME),
-            mapped_claims: list(MAPPED_CLAIM),
-            signing_algorithm: one(SIGNING_ALGORITHM),
-            api: one(API_ADDRESS),
             scopes: non_default(api_scopes),
-            calls: non_default(calls),
-            keys_url: one(CLIENT_KEYS_ADDRESS),
-            workloads: list(WORKLOAD),
             roles: non_default(roles),
-            claims: list(CLAIM),
-            staff_claims: list(STAFF_CLAIM),
-            group_filter: list(GROUP_FILTER),
-            subject: one(SUBJECT),
-            client_ids: list(CLIENT_ALIAS),
-            saml_entity: one(SAML_ENTITY),
-            saml_attributes: list(SAML_ATTRIBUTE),
-            saml_key: one(SAML_KEY),
-            saml_scope: one(SAML_SCOPE),
-            saml_relay_state: one(SAML_RELAY_STATE),
+            options: exported_options(&stored, calls),
             ..AppSpec::default()
         }
     }
 }
 
-/// The options that are on, and those that are off although applying the entry would turn them on.
-fn exported_flags(stored: &DirectoryObject) -> Flags {
-    let mut flags = Flags::read(stored);
-    flags.retain_set();
+/// The options that are set, and those that are off although applying the entry would turn them on.
+fn exported_options(stored: &DirectoryObject, calls: Vec<String>) -> Options {
+    let mut options = Options::read(stored);
+    // An entry has the names of the APIs instead of their IDs.
+    options.take(quorid_directory::CALLS_API);
+    if !calls.is_empty() {
+        options.set(quorid_directory::CALLS_API, calls);
+    }
     // Registration implies `public` and `consent`, unless the entry says otherwise.
     if stored.is_set(ALLOWS_REGISTRATION) {
-        flags.set_default(PUBLIC_CLIENT, false);
-        flags.set_default(ASKS_CONSENT, false);
+        options.set_default(PUBLIC_CLIENT, &false);
+        options.set_default(ASKS_CONSENT, &false);
     }
     // A new SAML app is strict, unless the entry says otherwise.
     if uses_saml(stored) {
-        flags.set_default(SAML_STRICT, false);
+        options.set_default(SAML_STRICT, &false);
     }
-    flags
+    options
 }
 
 /// A spec's `url` is stored with a trailing slash. It is exported only if applying the entry would

@@ -15,7 +15,7 @@ use quorid_directory::{
     AttributeValue, DirectoryObject, SearchFilter, access::OpenTo, app::App, grant_value,
 };
 use quorid_service::{Reader, ServiceError};
-use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
+use serde::{Serialize, Serializer};
 
 use super::{
     attribute::{API_SCOPE, GRANTS, OPEN_TO, OPENS_APP},
@@ -36,16 +36,13 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// Deserializes a table in a file that maps each scope or role to its groups.
-    pub fn table<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Option<Vec<Self>>, D::Error> {
-        let table = Option::<BTreeMap<String, Vec<String>>>::deserialize(deserializer)?;
+    /// Converts a file's table, which maps each scope or role to its groups.
+    pub(crate) fn from_table(table: BTreeMap<String, Vec<String>>) -> Vec<Self> {
         let grant = |(name, groups)| Self { name, groups };
-        Ok(table.map(|table| table.into_iter().map(grant).collect()))
+        table.into_iter().map(grant).collect()
     }
 
-    /// The reverse of [`table`](Self::table).
+    /// The reverse of [`from_table`](Self::from_table).
     pub(crate) fn write_table<S: Serializer>(
         grants: &Option<Vec<Self>>,
         serializer: S,

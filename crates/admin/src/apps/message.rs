@@ -223,6 +223,8 @@ fn to_field(json: Json, field: &FieldDescriptor) -> Value {
 mod tests {
     use std::collections::BTreeSet;
 
+    use quorid_directory::app_options::KEYS;
+
     use super::*;
     use crate::document::SCHEMA;
 
@@ -261,6 +263,35 @@ mod tests {
             .collect();
         let fields = option_fields().map(|field| field.name().to_owned());
         assert_eq!(fields.collect::<BTreeSet<_>>(), keys);
+    }
+
+    #[test]
+    fn every_field_that_sets_one_attribute_survives_a_file() {
+        for &(key, _) in KEYS {
+            let field = APP.get_field_by_name(key).expect("a field of `App`");
+            let value = if field.is_map() {
+                json!({"a": "b"})
+            } else if field.is_list() {
+                json!(["a", "b"])
+            } else if field.kind() == prost_reflect::Kind::Bool {
+                json!(true)
+            } else {
+                json!("a")
+            };
+            let entry = json!({"name": "wiki", key: value});
+            assert_eq!(Json::Object(options(&app(entry.clone()))), entry);
+        }
+    }
+
+    #[test]
+    fn every_field_can_be_null_in_a_file() {
+        for field in option_fields() {
+            if !["name", "attributes", "document_content"].contains(&field.name()) {
+                let mut entry = json!({"name": "wiki"});
+                entry[field.name()] = Json::Null;
+                assert_eq!(options(&app(entry)).len(), 1, "{}", field.name());
+            }
+        }
     }
 
     #[test]

@@ -19,7 +19,7 @@ use super::{
     keys::fingerprint,
     message,
     plan::Saved,
-    spec::{AppSpec, Flags},
+    spec::AppSpec,
     stored::{called_apis, client_id, to_service, values},
     warnings,
 };
@@ -89,7 +89,7 @@ impl Converter {
         let service = to_service(&normalized);
         let mut spec = self.exporter.spec(&normalized, &apis);
         // Unlike an export, the message also has the options that are off.
-        spec.flags = Flags::read(&service);
+        spec.options.complete_flags();
         if spec.groups.is_some() {
             spec.everybody.get_or_insert(false);
         }

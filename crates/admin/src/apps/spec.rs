@@ -3,7 +3,8 @@
 //! [`AppSpec`] is the raw input. [`AppSpec::check`] validates it without reading the directory, and
 //! returns a [`CheckedSpec`], in which most properties are attributes of the app's service account.
 
-mod flags;
+mod entry;
+mod options;
 mod saml;
 mod tokens;
 
@@ -12,18 +13,17 @@ use std::{collections::HashSet, mem::take, path::PathBuf};
 use quorid_api::Password;
 use quorid_directory::{
     ALLOWS_REGISTRATION, ASKS_CONSENT, AttributeSyntax, PUBLIC_CLIENT, access::GROUPS,
-    app_options::Protocols,
 };
 use quorid_presets::{PRESETS, SsoAppPreset, is_plain_name, plain_address};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
+use self::tokens::check_claim_names;
 pub(crate) use self::tokens::claim_name;
-use self::tokens::syntax_of;
-pub use self::{flags::Flags, saml::SamlSpec};
+pub use self::{options::Options, saml::SamlSpec};
 use super::{
     attribute::{
-        API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
-        LOGOUT_URI, OPEN_TO, REDIRECT_URI, SIGNING_ALGORITHM, TOKEN_FORMAT, spec_key,
+        API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, OPEN_TO,
+        REDIRECT_URI, TOKEN_FORMAT, spec_key,
     },
     groups::Grant,
     metadata::Source,
@@ -32,156 +32,40 @@ use crate::{Error, Files, Result, model::entry::Attributes};
 
 /// Requested properties of a single sign-on app, from a request or a file. Omitted properties stay
 /// unchanged.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[cfg_attr(
-    test,
-    derive(schemars::JsonSchema),
-    schemars(rename = "App", description = "An app, an API or an M2M app."),
-    schemars(transform = flags::add_to_schema)
-)]
-// `remote` makes the derived code inherent functions, which `flags.rs` wraps.
-#[serde(remote = "Self", deny_unknown_fields)]
-#[allow(
-    rustdoc::bare_urls,
-    reason = "the comments are also in the JSON Schema"
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[expect(missing_docs, reason = "`apps.proto` describes the fields")]
 pub struct AppSpec {
-    /// Name of the app, which becomes its client ID
     pub name: String,
-    /// Use the redirect URIs and settings of this app from the catalog [default: the preset with
-    /// the app's name, if any]
     pub preset: Option<String>,
-    /// URL where users open the app, such as https://git.example.org
     pub url: Option<String>,
-    /// URI that the browser is redirected to after login; may be repeated
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub redirect_uris: Vec<String>,
-    /// URI that the browser is redirected to after logout; may be repeated
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub logout_uris: Vec<String>,
-    /// Back-channel logout URL, where the app is notified that a user's session has ended
     pub logout_notice_address: Option<String>,
-    /// Group whose members have access to the app; may be repeated. A new app needs this option
-    /// or --everybody
     pub groups: Option<Vec<String>>,
-    /// Give everyone access to the app, not just the members of its assigned groups
     pub everybody: Option<bool>,
-    /// Allow only these flows; may be repeated [default: authorization_code and refresh_token
-    /// with a redirect URI, otherwise client_credentials and token_exchange]
-    pub flows: Option<Vec<String>>,
-    /// The boolean options, each under its own key.
-    #[serde(flatten, skip_deserializing)]
-    #[cfg_attr(test, schemars(skip))]
-    pub flags: Flags,
-    /// App name shown to users [default: the name of the preset]
-    pub display_name: Option<String>,
-    /// Lifetime of the app's ID tokens, from 1m to 24h [default: 1h, or the preset's value]
-    pub id_token_lifetime: Option<String>,
-    /// Lifetime of access tokens that are issued to this client or for this API, from 1m to 24h
-    /// [default: 10m]
-    pub access_token_lifetime: Option<String>,
-    /// How long tokens can be refreshed after login, such as 8h or 90d [default: no limit while the
-    /// tokens are in use]
-    pub refresh_token_lifetime: Option<String>,
-    /// Signing algorithm for the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API without a redirect URI]
-    pub signing_algorithm: Option<String>,
-    /// Register an API with this URL, which is the audience of its tokens
-    pub api: Option<String>,
-    /// API scope to grant to the members of a group; may be repeated
     #[serde(
-        default,
-        deserialize_with = "Grant::table",
         serialize_with = "Grant::write_table",
         skip_serializing_if = "Option::is_none"
-    )]
-    #[cfg_attr(
-        test,
-        schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
     )]
     pub scopes: Option<Vec<Grant>>,
-    /// Name of an API that the app or M2M app can request tokens for; may be repeated
-    pub calls: Option<Vec<String>>,
-    /// PEM file or JSON Web Key Set with public keys (RSA or P-256) to use instead of a client
-    /// secret; may be repeated
-    pub keys: Option<Vec<PathBuf>>,
-    /// URL where the client publishes its keys (jwks_uri); the servers fetch them and pick up
-    /// rotated keys
-    pub keys_url: Option<String>,
-    /// Instead of a client secret, accept tokens that this identity provider issues for this exact
-    /// subject; may be repeated
-    pub workloads: Option<Vec<String>>,
-    /// Value of the `roles` claim for a group's members; may be repeated
     #[serde(
-        default,
-        deserialize_with = "Grant::table",
         serialize_with = "Grant::write_table",
         skip_serializing_if = "Option::is_none"
     )]
-    #[cfg_attr(
-        test,
-        schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
-    )]
     pub roles: Option<Vec<Grant>>,
-    /// Claim that contains an attribute's value; may be repeated
-    #[serde(
-        default,
-        deserialize_with = "tokens::claim_table",
-        serialize_with = "tokens::write_claim_table",
-        skip_serializing_if = "Option::is_none"
-    )]
-    #[cfg_attr(
-        test,
-        schemars(with = "Option<std::collections::BTreeMap<String, String>>")
-    )]
-    pub claims: Option<Vec<String>>,
-    /// Like --claim, but for an attribute that is normally visible only to staff
-    #[serde(
-        default,
-        deserialize_with = "tokens::claim_table",
-        serialize_with = "tokens::write_claim_table",
-        skip_serializing_if = "Option::is_none"
-    )]
-    #[cfg_attr(
-        test,
-        schemars(with = "Option<std::collections::BTreeMap<String, String>>")
-    )]
-    pub staff_claims: Option<Vec<String>>,
-    /// Add a claim with a custom name, a nested path or a constant value, such as
-    /// 'realm_access.roles={roles}'; may be repeated
-    pub mapped_claims: Option<Vec<String>>,
-    /// Send only the groups whose names match, such as 'git-*'; may be repeated [default: all]
-    pub group_filter: Option<Vec<String>>,
-    /// Value of the `sub` claim: id, mail, login_name or former_subject [default: id]
-    pub subject: Option<String>,
-    /// Additional client ID, such as one that is hardcoded in an app; may be repeated
-    pub client_ids: Option<Vec<String>>,
-    /// Copy the name, redirect URIs and keys from this client ID metadata document; the URL becomes
-    /// a client ID
+    /// All options that have no field here.
+    #[serde(flatten)]
+    pub options: Options,
+    pub keys: Option<Vec<PathBuf>>,
     pub document: Option<String>,
-    /// Read the metadata document from this file instead of fetching it
     pub document_file: Option<PathBuf>,
-    /// Register a SAML app from its metadata file
     pub metadata: Option<PathBuf>,
-    /// Entity ID of a SAML app that has no metadata; pass its assertion consumer service (ACS) URL
-    /// with --redirect-uri
-    pub saml_entity: Option<String>,
-    /// SAML attribute to send instead of the default attributes, such as 'mail={email}'; may be
-    /// repeated
-    pub saml_attributes: Option<Vec<String>>,
-    /// ID of the signing key for this app [default: the oldest]
-    pub saml_key: Option<String>,
-    /// Your organization's domain, to publish as the scope in Quorid's metadata for this app. The
-    /// app then receives eduPersonPrincipalName and subject-id
-    pub saml_scope: Option<String>,
-    /// RelayState for logins started from the Apps page
-    pub saml_relay_state: Option<String>,
-    /// Your tenant ID in the app, such as an AWS account number; used by SAML presets
     pub tenant: Option<String>,
-    /// File containing the client secret, at least 32 random characters long. If omitted, a secret
-    /// is generated
+    /// File with the client secret. Without one, a secret is generated.
     pub secret_file: Option<PathBuf>,
-    /// Number of client secrets that the app may have if the file sets `whole` and the app has no
-    /// secret_file [default: 1, or 0 if the app needs none]
+    /// Number of client secrets that a file with `whole` accepts.
     pub secret_count: Option<usize>,
     /// The content of `secret_file`.
     #[serde(skip)]
@@ -190,8 +74,7 @@ pub struct AppSpec {
     /// app.
     #[serde(skip)]
     pub is_legacy_export: bool,
-    /// Additional attributes, such as needs_second_factor
-    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    #[serde(skip_serializing_if = "Attributes::is_empty")]
     pub attributes: Attributes,
 }
 
@@ -262,9 +145,9 @@ impl AppSpec {
         let name = username(&self.name).map_err(|error| error.with_field("name"))?;
         let everybody = self.everybody == Some(true);
         // This comes first: it takes a SAML preset out of `self.preset`, and adds redirect URIs.
-        let mut saml = self.take_saml(files)?;
+        let saml = self.take_saml(files)?;
         let document = self.document_source()?;
-        let token_attributes = self.take_token_attributes(&name)?;
+        self.complete_token_options(&name)?;
         let url = self.url.as_deref().map(parse_url).transpose();
         let url = url.map_err(|error| error.with_field("url"))?;
         let preset = match self.preset.as_deref() {
@@ -274,7 +157,7 @@ impl AppSpec {
                 Some(SsoAppPreset::named(preset).ok_or_else(|| unknown_preset(preset))?)
             }
             // An app with a metadata document or with SAML gets no preset by default.
-            None if document.is_some() || !saml.attributes.is_empty() => None,
+            None if document.is_some() || self.options.has_saml() => None,
             // The default is the preset that is named like the app, unless its URL is missing.
             None => {
                 SsoAppPreset::named(&name).filter(|preset| url.is_some() || !preset.needs_url())
@@ -290,47 +173,30 @@ impl AppSpec {
         let url = preset
             .map(|preset| preset.normalize_url(&url))
             .unwrap_or(url);
+        let disables_consent = self.options.flag(ASKS_CONSENT) == Some(false);
+        // Add the defaults that other properties imply.
+        let allows_registration = self.options.flag(ALLOWS_REGISTRATION) == Some(true);
+        if allows_registration || preset.is_some_and(|preset| preset.is_public) {
+            self.options.set_default(PUBLIC_CLIENT, &true);
+        }
+        if allows_registration || document.is_some() {
+            self.options.set_default(ASKS_CONSENT, &true);
+        }
+        // The plan resolves these names to IDs.
+        let calls = self.options.take(quorid_directory::CALLS_API);
         // Collect the requested values as attributes of the service account.
         let mut attributes = self.take_url_attributes(preset, &url)?;
-        if let Some(name) = self.display_name {
-            let name = display_name(&name).map_err(|error| error.with_field("display_name"))?;
-            attributes.push((APP_NAME, vec![name]));
-        }
-        if let Some(time) = self.id_token_lifetime {
-            let time = parse_value(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")
-                .map_err(|error| error.with_field("id_token_lifetime"))?;
-            attributes.push((ID_TOKEN_LIFETIME, vec![time]));
-        }
-        if let Some(name) = self.signing_algorithm {
-            let name =
-                parse_attribute(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
-            attributes.push((SIGNING_ALGORITHM, vec![name]));
-        }
+        attributes.extend(self.options.check()?);
+        check_claim_names(&attributes)?;
         // Unlike an omitted `everybody`, `false` restricts the app to its groups, even to none.
         if self.everybody == Some(false) {
             attributes.push((OPEN_TO, vec![GROUPS.to_owned()]));
         }
-        attributes.extend(token_attributes);
         // `self.attributes` is a file's table of additional attributes, which is applied
         // separately. But `token_format` makes a service a client, so the plan's checks need it.
         if let Some(format) = self.attributes.get(TOKEN_FORMAT) {
             attributes.push((TOKEN_FORMAT, format.texts()));
         }
-        attributes.append(&mut saml.attributes);
-        let disables_consent = self.flags.get(ASKS_CONSENT) == Some(false);
-        // Add the flags, with the defaults that other properties imply.
-        let allows_registration = self.flags.get(ALLOWS_REGISTRATION) == Some(true);
-        if allows_registration || preset.is_some_and(|preset| preset.is_public) {
-            self.flags.set_default(PUBLIC_CLIENT, true);
-        }
-        if allows_registration || document.is_some() {
-            self.flags.set_default(ASKS_CONSENT, true);
-        }
-        // `take_saml` has already added the flags that only SAML has.
-        attributes.extend(
-            self.flags
-                .attributes(|protocols| protocols != Protocols::Saml),
-        );
         Ok(CheckedSpec {
             name,
             preset,
@@ -342,9 +208,7 @@ impl AppSpec {
             is_legacy_export: self.is_legacy_export,
             scopes: self.scopes,
             roles: self.roles,
-            calls: self
-                .calls
-                .map(|all| all.iter().map(|name| name.to_ascii_lowercase()).collect()),
+            calls: calls.map(|all| all.iter().map(|name| name.to_ascii_lowercase()).collect()),
             key_files: self.keys,
             document,
             saml,
@@ -398,8 +262,8 @@ impl AppSpec {
         if self.everybody == Some(true) {
             self.groups = Some(Vec::new());
         }
-        if self.flags.get(ALLOWS_REGISTRATION) == Some(true) {
-            self.flags.set(ASKS_CONSENT, true);
+        if self.options.flag(ALLOWS_REGISTRATION) == Some(true) {
+            self.options.set(ASKS_CONSENT, vec![true.to_string()]);
         }
     }
 
@@ -528,28 +392,13 @@ pub fn parse_value(syntax: AttributeSyntax, text: &str, what: &str) -> Result<St
 
 /// Like [`parse_value`], for the value of an attribute. The error names the attribute's key.
 fn parse_attribute(syntax: AttributeSyntax, text: &str, attribute: &str) -> Result<String> {
-    parse_value(syntax, text, attribute).map_err(|error| error.with_field(spec_key(attribute)))
-}
-
-/// Checks the requested values of an attribute by its syntax, and adds them to `attributes`. `None`
-/// adds nothing, so that the stored values stay.
-fn push_checked(
-    attributes: &mut Vec<(&'static str, Vec<String>)>,
-    attribute: &'static str,
-    texts: Option<Vec<String>>,
-) -> Result {
-    let Some(texts) = texts else { return Ok(()) };
-    let syntax = syntax_of(attribute);
-    let values = texts
-        .iter()
-        .map(|text| parse_attribute(syntax, text, attribute));
-    attributes.push((attribute, distinct(values.collect::<Result<_>>()?)));
-    Ok(())
-}
-
-/// The list of values for an option that takes one.
-fn as_list(value: Option<String>) -> Option<Vec<String>> {
-    value.map(|value| vec![value])
+    // `app_name` could be mistaken for the name of the app.
+    let what = if attribute == APP_NAME {
+        "display name"
+    } else {
+        attribute
+    };
+    parse_value(syntax, text, what).map_err(|error| error.with_field(spec_key(attribute)))
 }
 
 fn unknown_preset(name: &str) -> Error {
@@ -622,6 +471,7 @@ mod tests {
             ("preset", json!("giteas")),
             ("redirect_uris", json!(["https://git.example.org/#done"])),
             ("access_token_lifetime", json!("soon")),
+            ("display_name", json!("x".repeat(65))),
             ("flows", json!([])),
         ] {
             let mut options = json!({"name": "git"});

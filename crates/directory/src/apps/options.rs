@@ -1,11 +1,9 @@
 //! The options of apps, APIs and M2M apps: one row for each attribute that admins set on them.
 //!
-//! The rules and the console's forms read this table. A row with a [`Flag`] also defines a key in
-//! files and exports, and connects it to the field of `App` with that name.
+//! The rules and the console's forms read [`OPTIONS`]. Files and the API also read [`KEYS`].
 //!
-//! To add a boolean option, give it a row in `model/schema/builtin.rs`, a row here,
-//! and a field with `ui` in `apps.proto`. Then run
-//! `make surface reference`.
+//! To add an option, give it a row in `model/schema/builtin.rs`, a row in both tables here, and a
+//! field with `ui` in `apps.proto`. Then run `make surface reference`.
 
 use super::app::{Kind, Protocol};
 use crate::model::schema::{
@@ -40,8 +38,6 @@ pub struct AppOption {
     pub hint: &'static str,
     /// Labels for `false` and `true`, if it is boolean.
     pub choices: Option<[&'static str; 2]>,
-    /// Its key in files and in the API, if it is boolean and has one.
-    pub flag: Option<Flag>,
 }
 
 impl AppOption {
@@ -52,21 +48,41 @@ impl AppOption {
     }
 }
 
-/// A boolean option in files and in the message `App`.
-#[derive(Debug, Clone, Copy)]
-pub struct Flag {
-    /// Key in files, which is also the name of the field.
-    pub key: &'static str,
-    /// Description in the JSON Schema of files, and in the reference of attributes.
-    pub help: &'static str,
-}
-
-/// The options that have a [`Flag`].
-pub fn flags() -> impl Iterator<Item = (&'static AppOption, &'static Flag)> {
-    OPTIONS
-        .iter()
-        .filter_map(|option| Some((option, option.flag.as_ref()?)))
-}
+/// The keys of `[[app]]` that set one attribute each, in the order of an export. They are also
+/// fields of the message `App`. Their types follow from the schema.
+pub const KEYS: &[(&str, AttributeNumber)] = &[
+    ("flows", CLIENT_FLOW),
+    ("path_wildcards", ALLOWS_PATH_WILDCARDS),
+    ("plain_http", ALLOWS_PLAIN_HTTP),
+    ("public", PUBLIC_CLIENT),
+    ("consent", ASKS_CONSENT),
+    ("registration", ALLOWS_REGISTRATION),
+    ("saml_strict", SAML_STRICT),
+    ("pkce", NEEDS_PKCE),
+    ("dpop", NEEDS_DPOP),
+    ("pushed_requests", NEEDS_PUSHED_REQUESTS),
+    ("endpoint_audience", ALLOWS_ENDPOINT_AUDIENCE),
+    ("display_name", APP_NAME),
+    ("id_token_lifetime", ID_TOKEN_LIFETIME),
+    ("access_token_lifetime", ACCESS_TOKEN_LIFETIME),
+    ("refresh_token_lifetime", REFRESH_TOKEN_LIFETIME),
+    ("signing_algorithm", SIGNING_ALGORITHM),
+    ("api", API_ADDRESS),
+    ("calls", CALLS_API),
+    ("keys_url", CLIENT_KEYS_ADDRESS),
+    ("workloads", WORKLOAD),
+    ("claims", CLAIM),
+    ("staff_claims", STAFF_CLAIM),
+    ("mapped_claims", MAPPED_CLAIM),
+    ("group_filter", GROUP_FILTER),
+    ("subject", SUBJECT),
+    ("client_ids", CLIENT_ALIAS),
+    ("saml_entity", SAML_ENTITY),
+    ("saml_attributes", SAML_ATTRIBUTE),
+    ("saml_key", SAML_KEY),
+    ("saml_scope", SAML_SCOPE),
+    ("saml_relay_state", SAML_RELAY_STATE),
+];
 
 /// The protocols that an option applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,23 +136,13 @@ pub const OPTIONS: &[AppOption] = &[
              and requires PKCE. Any page under these URIs can then receive the authorization \
              code.",
         )
-        .choices("exact", "also the paths below them")
-        .flag(Flag {
-            key: "path_wildcards",
-            help: "Let HTTPS redirect URIs that end with a slash match the paths below them, for \
-                requests with PKCE",
-        }),
+        .choices("exact", "also the paths below them"),
     option(ALLOWS_PLAIN_HTTP, APPS, Login, "URLs without TLS")
         .hint(
             "Applies to new redirect URIs, SCIM targets and webhooks. Without TLS, others on the \
              network can read codes and tokens.",
         )
-        .choices("only on loopback", "allowed: the network is private")
-        .flag(Flag {
-            key: "plain_http",
-            help: "Accept http:// redirect URIs and provisioning URLs on other hosts than \
-                loopback; only for a private network",
-        }),
+        .choices("only on loopback", "allowed: the network is private"),
     oauth_option(WEB_ORIGIN, APPS, Login, "Web origins").hint(
         "Origins whose scripts may send token requests with credentials, in addition to the \
              origins of the redirect URIs. One per line.",
@@ -145,22 +151,11 @@ pub const OPTIONS: &[AppOption] = &[
         "Level names that the app can request for step-up authentication, such as gold=mfa \
              or gold=phr:300. One per line.",
     ),
-    oauth_option(PUBLIC_CLIENT, APPS, Login, "Client type")
-        .choices(
-            "confidential: runs on a server, with a client secret",
-            "public: browser, mobile or desktop app, without a secret",
-        )
-        .flag(Flag {
-            key: "public",
-            help: "Register a public client, which has no client secret: for mobile, desktop and \
-                browser apps",
-        }),
-    option(ASKS_CONSENT, APPS, Login, "Require consent")
-        .choices("off", "on")
-        .flag(Flag {
-            key: "consent",
-            help: "Ask users for consent before the app gets their data",
-        }),
+    oauth_option(PUBLIC_CLIENT, APPS, Login, "Client type").choices(
+        "confidential: runs on a server, with a client secret",
+        "public: browser, mobile or desktop app, without a secret",
+    ),
+    option(ASKS_CONSENT, APPS, Login, "Require consent").choices("off", "on"),
     option(
         ALLOWS_REGISTRATION,
         APPS,
@@ -172,13 +167,7 @@ pub const OPTIONS: &[AppOption] = &[
         "For public clients, such as MCP clients. They must use this app's redirect URIs, \
              and every user is asked for consent.",
     )
-    .choices("cannot use this app", "get this app's client ID")
-    .flag(Flag {
-        key: "registration",
-        help: "Use this app for dynamic client registration: clients with matching redirect \
-                URIs get its client ID. The app becomes a public client and requires user \
-                consent",
-    }),
+    .choices("cannot use this app", "get this app's client ID"),
     option(LOGOUT_URI, APPS, Login, "Post-logout redirect URIs")
         .protocols(Protocols::IgnoredBySaml)
         .hint("Where users return after logout. One per line."),
@@ -204,13 +193,7 @@ pub const OPTIONS: &[AppOption] = &[
         .hint("One per line, such as 1=https://wiki.example.org/acs."),
     saml_option(SAML_RELAY_STATE, "RelayState").hint("For logins that start on the My apps page."),
     saml_option(SAML_STRICT, "Unsupported parts of a request")
-        .choices("are ignored", "deny the login")
-        .flag(Flag {
-            key: "saml_strict",
-            help: "Reject SAML requests with unsupported options instead of ignoring the options, \
-                and use the ACS indexes and attributes in the app's metadata [default: true for a \
-                new app]",
-        }),
+        .choices("are ignored", "deny the login"),
     saml_option(SAML_KEY, "Signing key")
         .hint("The key ID to use during key rotation. If empty, the oldest key is used."),
     saml_option(SAML_LOGOUT_URL, "Logout URL").hint(
@@ -272,23 +255,10 @@ pub const OPTIONS: &[AppOption] = &[
              tokens.",
     ),
     oauth_option(NEEDS_PKCE, APPS, Flows, "PKCE")
-        .choices("required only without a client secret", "required")
-        .flag(Flag {
-            key: "pkce",
-            help: "Reject logins without PKCE, as is already done for public clients",
-        }),
-    oauth_option(NEEDS_DPOP, ALL, Flows, "Key-bound tokens (DPoP)")
-        .choices("possible", "required")
-        .flag(Flag {
-            key: "dpop",
-            help: "Issue only key-bound tokens (DPoP) to this client or for this API",
-        }),
+        .choices("required only without a client secret", "required"),
+    oauth_option(NEEDS_DPOP, ALL, Flows, "Key-bound tokens (DPoP)").choices("possible", "required"),
     oauth_option(NEEDS_PUSHED_REQUESTS, APPS, Flows, "Pushed requests (PAR)")
-        .choices("possible", "required")
-        .flag(Flag {
-            key: "pushed_requests",
-            help: "Reject logins without a pushed authorization request (PAR)",
-        }),
+        .choices("possible", "required"),
     oauth_option(CLIENT_KEY, ALL, Credentials, "Public keys").hint(
         "RSA or P-256 keys for private_key_jwt, which replaces the client secret. Paste PEM \
              blocks that begin with -----BEGIN PUBLIC KEY-----.",
@@ -305,13 +275,7 @@ pub const OPTIONS: &[AppOption] = &[
         "the issuer",
         "also the token endpoint: another server that the client uses could impersonate the \
              client",
-    )
-    .flag(Flag {
-        key: "endpoint_audience",
-        help: "Accept client assertions whose aud is the token endpoint URL. Risk: if the \
-                client also uses another authorization server, that server could impersonate the \
-                client",
-    }),
+    ),
     oauth_option(WORKLOAD, ALL, Credentials, "Workloads").hint(
         "An identity provider and one exact subject, such as \
              k8s:system:serviceaccount:shop:billing. The client can then authenticate with that \
@@ -348,7 +312,6 @@ const fn option(
         label,
         hint: "",
         choices: None,
-        flag: None,
     }
 }
 
@@ -380,13 +343,6 @@ impl AppOption {
     const fn choices(self, off: &'static str, on: &'static str) -> Self {
         Self {
             choices: Some([off, on]),
-            ..self
-        }
-    }
-
-    const fn flag(self, flag: Flag) -> Self {
-        Self {
-            flag: Some(flag),
             ..self
         }
     }

@@ -4,6 +4,8 @@
 //! `spec` has the requested values, and `self.account` the stored ones. A *metadata document* is an
 //! OAuth client ID metadata document, not SAML metadata.
 
+use std::sync::LazyLock;
+
 use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
     DirectoryObject, Schema,
@@ -16,10 +18,9 @@ use crate::{
     Files, Result,
     apps::{
         attribute::{
-            API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS,
-            CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, OPEN_TO,
-            PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SIGNING_ALGORITHM,
-            STAFF_CLAIM, SUBJECT, WORKLOAD,
+            API_ADDRESS, APP_ADDRESS, APP_NAME, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY,
+            CLIENT_KEYS_ADDRESS, KEYED_ATTRIBUTES, MAPPED_CLAIM, OPEN_TO, PUBLIC_CLIENT,
+            REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
         },
         keys,
         metadata::{Keys, Source},
@@ -31,18 +32,18 @@ use crate::{
 };
 
 /// Multi-valued attributes that `quorid app modify` appends to.
-const LISTS: [&str; 10] = [
-    REDIRECT_URI,
-    LOGOUT_URI,
-    API_SCOPE,
-    CALLS_API,
-    CLAIM,
-    STAFF_CLAIM,
-    GROUP_FILTER,
-    CLIENT_ALIAS,
-    CLIENT_KEY,
-    WORKLOAD,
-];
+static LISTS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
+    let mut names = KEYED_ATTRIBUTES.to_vec();
+    names.retain(|name| {
+        Schema::builtin()
+            .by_name(name)
+            .is_ok_and(|row| row.values_max > 1)
+    });
+    // Flows are replaced as a whole, and mappings by their names.
+    names.retain(|name| ![CLIENT_FLOW, MAPPED_CLAIM, SAML_ATTRIBUTE].contains(name));
+    names.push(CLIENT_KEY);
+    names
+});
 
 /// An app's stored attributes, and how a command changes them.
 #[derive(Clone, Copy)]
@@ -270,11 +271,10 @@ impl StoredApp<'_> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
-    use crate::{
-        apps::spec::{AppSpec, Flags},
-        files::NoFiles,
-    };
+    use crate::{apps::spec::AppSpec, files::NoFiles};
 
     fn account(attributes: &[(&str, &[&str])]) -> Account {
         let attributes = attributes.iter().map(|(name, values)| Attribute {
@@ -301,16 +301,11 @@ mod tests {
             (PUBLIC_CLIENT, &["true"]),
             (APP_NAME, &["Wiki"]),
         ]);
-        let spec = AppSpec {
-            name: "wiki".to_owned(),
-            redirect_uris: vec!["https://a.example/new".to_owned()],
-            flags: Flags::from_iter([
-                (quorid_directory::PUBLIC_CLIENT, false),
-                (quorid_directory::ASKS_CONSENT, false),
-            ]),
-            display_name: Some("Our wiki".to_owned()),
-            ..AppSpec::default()
-        };
+        let entry = json!({
+            "name": "wiki", "redirect_uris": ["https://a.example/new"], "public": false,
+            "consent": false, "display_name": "Our wiki",
+        });
+        let spec: AppSpec = serde_json::from_value(entry).expect("a spec");
         let rest = [
             AttributeEdit::replace(APP_NAME, ["Our wiki".to_owned()]),
             AttributeEdit::clear(PUBLIC_CLIENT),
@@ -330,7 +325,9 @@ mod tests {
         let new = ["dept=department", "no=phone"].map(str::to_owned);
         let spec = AppSpec {
             name: "wiki".to_owned(),
-            claims: Some(new.to_vec()),
+            options: [(quorid_directory::CLAIM, new.to_vec())]
+                .into_iter()
+                .collect(),
             ..AppSpec::default()
         };
         let moved = AttributeEdit::remove(STAFF_CLAIM, ["no=employee_number".to_owned()]);

@@ -2,21 +2,16 @@
 
 use std::path::Path;
 
-use quorid_directory::app_options::Protocols;
+use quorid_directory::{SAML_ATTRIBUTE, SAML_ENTITY};
 use quorid_presets::SamlPreset;
 use quorid_saml::ServiceProvider;
 
-use super::{AppSpec, as_list, push_checked};
-use crate::{
-    Error, Files, Result,
-    apps::attribute::{SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE},
-};
+use super::AppSpec;
+use crate::{Error, Files, Result};
 
 /// Properties that only SAML apps have.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SamlSpec {
-    /// Attributes of the service account, with their values.
-    pub attributes: Vec<(&'static str, Vec<String>)>,
     /// The preset from the app catalog.
     pub preset: Option<&'static SamlPreset>,
     /// The app's metadata.
@@ -24,15 +19,13 @@ pub struct SamlSpec {
 }
 
 impl AppSpec {
-    /// Moves the SAML options out of `self`, including `preset` if it names a SAML preset. Adds the
-    /// assertion consumer URLs of that preset and of the metadata to `self.redirect_uris`.
+    /// Takes the metadata out of `self`, and `preset` if it names a SAML preset. Adds the options
+    /// and the assertion consumer URLs that they supply.
     pub(super) fn take_saml(&mut self, files: &dyn Files) -> Result<SamlSpec> {
         let mut spec = SamlSpec {
             preset: self.preset.as_deref().and_then(SamlPreset::named),
             ..SamlSpec::default()
         };
-        let mut entity = self.saml_entity.take();
-        let mut mappings = self.saml_attributes.take();
         if let Some(preset) = spec.preset {
             // `preset.tenant` describes what the app calls its tenant.
             let why = format!("the preset {} needs {}", preset.name, preset.tenant);
@@ -43,10 +36,11 @@ impl AppSpec {
                     .hint("--tenant NAME")
             })?;
             let fill = |text: &str| text.replace("{tenant}", &tenant);
-            entity.get_or_insert(fill(preset.entity_id));
-            mappings
-                .get_or_insert_default()
-                .extend(preset.attributes.iter().map(|attribute| fill(attribute)));
+            self.options
+                .set_default(SAML_ENTITY, &fill(preset.entity_id));
+            let mut mappings = self.options.take(SAML_ATTRIBUTE).unwrap_or_default();
+            mappings.extend(preset.attributes.iter().map(|attribute| fill(attribute)));
+            self.options.set(SAML_ATTRIBUTE, mappings);
             self.redirect_uris.push(fill(preset.consumer));
             self.preset = None;
         }
@@ -60,23 +54,10 @@ impl AppSpec {
         }
         if let Some(file) = self.metadata.take() {
             let app = read_metadata(&file, files).map_err(|error| error.with_field("metadata"))?;
-            entity.get_or_insert(app.entity_id.clone());
+            self.options.set_default(SAML_ENTITY, &app.entity_id);
             self.redirect_uris.extend_from_slice(&app.consumers);
             spec.metadata = Some(app);
         }
-        for (attribute, texts) in [
-            (SAML_ENTITY, as_list(entity)),
-            (SAML_ATTRIBUTE, mappings),
-            (SAML_KEY, as_list(self.saml_key.take())),
-            (SAML_SCOPE, as_list(self.saml_scope.take())),
-            (SAML_RELAY_STATE, as_list(self.saml_relay_state.take())),
-        ] {
-            push_checked(&mut spec.attributes, attribute, texts)?;
-        }
-        spec.attributes.extend(
-            self.flags
-                .attributes(|protocols| protocols == Protocols::Saml),
-        );
         Ok(spec)
     }
 }

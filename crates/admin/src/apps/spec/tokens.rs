@@ -1,27 +1,19 @@
 //! Checks of the properties that concern APIs, M2M apps and the claims of tokens.
 
-use std::collections::BTreeMap;
+use quorid_directory::{
+    API_SCOPE, AttributeSyntax, CLIENT_ALIAS, CLIENT_FLOW, OauthSyntax, grant_value,
+};
 
-use quorid_directory::{AttributeSyntax, OauthSyntax, Schema, grant_value};
-use serde::{Deserialize as _, Deserializer, Serializer};
-
-use super::{AppSpec, as_list, parse_value, push_checked};
+use super::{AppSpec, parse_value};
 use crate::{
     Error, Result,
-    apps::attribute::{
-        ACCESS_TOKEN_LIFETIME, API_ADDRESS, API_SCOPE, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
-        CLIENT_KEYS_ADDRESS, GROUP_FILTER, MAPPED_CLAIM, REFRESH_TOKEN_LIFETIME, STAFF_CLAIM,
-        SUBJECT, WORKLOAD,
-    },
+    apps::attribute::{CLAIM, STAFF_CLAIM},
 };
 
 impl AppSpec {
-    /// Validates these properties, and returns them as attributes. Most are moved out of `self`;
-    /// `scopes` stays, with normalized names. `name` is the app's name in lower case.
-    pub(super) fn take_token_attributes(
-        &mut self,
-        name: &str,
-    ) -> Result<Vec<(&'static str, Vec<String>)>> {
+    /// Validates the scopes, roles and flows, and adds the options that follow from other
+    /// properties. `name` is the app's name in lower case.
+    pub(super) fn complete_token_options(&mut self, name: &str) -> Result {
         let oauth =
             |syntax, text: &str, what| parse_value(AttributeSyntax::Oauth(syntax), text, what);
         for scope in self.scopes.iter_mut().flatten() {
@@ -38,37 +30,25 @@ impl AppSpec {
                     .map_err(|error| error.with_field(key))?;
             }
         }
-        if self.flows.as_ref().is_some_and(Vec::is_empty) {
+        if self
+            .options
+            .get(CLIENT_FLOW)
+            .is_some_and(<[String]>::is_empty)
+        {
             return Err(Error::invalid("the list of flows is empty")
                 .with_field("flows")
                 .hint(format!(
                     "at least one flow, or: quorid service disable {name}"
                 )));
         }
-        let scopes = self.scopes.as_ref();
-        let scopes = scopes.map(|all| all.iter().map(|scope| scope.name.clone()).collect());
-        let mut attributes = Vec::new();
-        let access_lifetime = self.access_token_lifetime.take();
-        let refresh_lifetime = self.refresh_token_lifetime.take();
-        for (attribute, texts) in [
-            (API_ADDRESS, as_list(self.api.clone())),
-            (API_SCOPE, scopes),
-            (CLAIM, self.claims.take()),
-            (STAFF_CLAIM, self.staff_claims.take()),
-            (MAPPED_CLAIM, self.mapped_claims.take()),
-            (ACCESS_TOKEN_LIFETIME, as_list(access_lifetime)),
-            (REFRESH_TOKEN_LIFETIME, as_list(refresh_lifetime)),
-            (GROUP_FILTER, self.group_filter.take()),
-            (SUBJECT, as_list(self.subject.take())),
-            (CLIENT_ALIAS, self.aliases(name)),
-            (CLIENT_FLOW, self.flows.take()),
-            (CLIENT_KEYS_ADDRESS, as_list(self.keys_url.take())),
-            (WORKLOAD, self.workloads.take()),
-        ] {
-            push_checked(&mut attributes, attribute, texts)?;
+        if let Some(scopes) = &self.scopes {
+            let names = scopes.iter().map(|scope| scope.name.clone());
+            self.options.set(API_SCOPE, names.collect());
         }
-        check_claim_names(&attributes)?;
-        Ok(attributes)
+        if let Some(aliases) = self.aliases(name) {
+            self.options.set(CLIENT_ALIAS, aliases);
+        }
+        Ok(())
     }
 
     /// Additional client IDs. The first is the one that is shown for the app's configuration: the
@@ -76,15 +56,19 @@ impl AppSpec {
     fn aliases(&self, name: &str) -> Option<Vec<String>> {
         // `name` is in lower case, so a name that was given with capitals is kept as an alias.
         let spelling = (self.name != name).then_some(&self.name);
-        let given = self.client_ids.iter().flatten();
-        let all = self.document.iter().chain(given).chain(spelling);
+        let given = self.options.get(CLIENT_ALIAS);
+        let all = self
+            .document
+            .iter()
+            .chain(given.unwrap_or_default())
+            .chain(spelling);
         let all: Vec<_> = all.cloned().collect();
-        (self.client_ids.is_some() || !all.is_empty()).then_some(all)
+        (given.is_some() || !all.is_empty()).then_some(all)
     }
 }
 
 /// Rejects a claim name that occurs twice, in `claim` and `staff_claim` together.
-fn check_claim_names(attributes: &[(&str, Vec<String>)]) -> Result {
+pub(super) fn check_claim_names(attributes: &[(&str, Vec<String>)]) -> Result {
     let claims = attributes
         .iter()
         .filter(|(name, _)| [CLAIM, STAFF_CLAIM].contains(name));
@@ -103,28 +87,4 @@ fn check_claim_names(attributes: &[(&str, Vec<String>)]) -> Result {
 /// The part of `NAME=ATTRIBUTE` before the equals sign.
 pub(crate) fn claim_name(claim: &str) -> &str {
     claim.split_once('=').map_or(claim, |(name, _)| name)
-}
-
-/// Reads a file's table from claims to attributes, as values `NAME=ATTRIBUTE`.
-pub(super) fn claim_table<'de, D: Deserializer<'de>>(
-    file: D,
-) -> Result<Option<Vec<String>>, D::Error> {
-    let table = Option::<BTreeMap<String, String>>::deserialize(file)?;
-    let claim = |(name, attribute)| format!("{name}={attribute}");
-    Ok(table.map(|table| table.into_iter().map(claim).collect()))
-}
-
-/// The reverse of [`claim_table`].
-pub(super) fn write_claim_table<S: Serializer>(
-    claims: &Option<Vec<String>>,
-    file: S,
-) -> Result<S::Ok, S::Error> {
-    let claims = claims.iter().flatten();
-    file.collect_map(claims.filter_map(|claim| claim.split_once('=')))
-}
-
-/// The syntax of the built-in attribute with this name.
-pub(super) fn syntax_of(attribute: &str) -> AttributeSyntax {
-    let row = Schema::builtin().by_name(attribute);
-    row.expect("the attribute is built in").syntax
 }

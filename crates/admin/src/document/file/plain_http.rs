@@ -29,7 +29,7 @@ impl Document {
         let targets = &self.receiver;
         for Entry { value: app, .. } in &mut self.app {
             if needs_flag(&app.name, &app.redirect_uris, targets, &names, client).await? {
-                app.flags.set_default(ALLOWS_PLAIN_HTTP, true);
+                app.options.set_default(ALLOWS_PLAIN_HTTP, &true);
             }
         }
         for Entry { value: service, .. } in &mut self.service {

@@ -18,7 +18,7 @@ impl<M: Table> JsonSchema for Resource<M> {
         let object = Object::for_message::<M>().writable();
         let fields = object.keyed_fields().into_iter();
         let mut properties: Map<_, _> = fields
-            .map(|field| (field.key.clone(), field_schema::<M>(field)))
+            .map(|field| (field.key.clone(), field_schema(field, M::REQUIRED_KEYS)))
             .collect();
         let secret_file = json!({
             "description": "File with the secret. Without one, the stored secret stays.",
@@ -48,7 +48,71 @@ impl<M: Table> JsonSchema for Resource<M> {
     }
 }
 
-fn field_schema<M: Table>(field: &Field) -> Value {
+impl JsonSchema for AppSpec {
+    fn schema_name() -> Cow<'static, str> {
+        "App".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut object = Object::for_message::<quorid_api::proto::App>().writable();
+        object.take("document_content");
+        let mut properties = json!({
+            "document_file": {"type": ["string", "null"]},
+            "secret_file": {"type": ["string", "null"]},
+            "secret_count": {"type": ["integer", "null"], "minimum": 0},
+        });
+        for field in &mut object.fields {
+            if let Some(start) = field.description.find("\n\nIn the API") {
+                field.description.truncate(start);
+            }
+            properties[field.key.as_str()] = field_schema(field, &["name"]);
+        }
+        properties["attributes"] = generator.subschema_for::<Attributes>().to_value();
+        for key in ["scopes", "roles"] {
+            properties[key]["additionalProperties"]["items"] = json!({"type": "string"});
+        }
+        for (key, description) in APP_DESCRIPTIONS {
+            properties[key]["description"] = json!(description);
+        }
+        json_schema!({
+            "description": "An app, an API or an M2M app.",
+            "type": "object",
+            "properties": properties,
+            "required": ["name"],
+            "additionalProperties": false,
+        })
+    }
+}
+
+/// The keys of `[[app]]` that the message `App` lacks, or has in another form.
+const APP_DESCRIPTIONS: [(&str, &str); 6] = [
+    (
+        "attributes",
+        "Other attributes, such as `needs_second_factor`.",
+    ),
+    (
+        "document_file",
+        "File with the client ID metadata document, which is then not fetched.",
+    ),
+    (
+        "keys",
+        "Files with public keys (RSA or P-256) that replace a client secret, as PEM or a JSON Web \
+         Key Set.",
+    ),
+    ("metadata", "File with a SAML app's metadata."),
+    (
+        "secret_count",
+        "Number of client secrets that the app may have if the file sets `whole` and the app has \
+         no `secret_file`. The default is 1, or 0 if the app needs none.",
+    ),
+    (
+        "secret_file",
+        "File with the client secret, at least 32 random characters long. If omitted, a secret is \
+         generated.",
+    ),
+];
+
+fn field_schema(field: &Field, required: &[&str]) -> Value {
     let kind = match field.shape {
         Shape::Bool => "boolean",
         Shape::Integer(_) => "integer",
@@ -68,7 +132,7 @@ fn field_schema<M: Table>(field: &Field) -> Value {
         Count::List => json!({"type": "array", "items": value}),
         Count::Map => json!({"type": "object", "additionalProperties": value}),
     };
-    if !M::REQUIRED_KEYS.contains(&field.key.as_str()) {
+    if !required.contains(&field.key.as_str()) {
         schema["type"] = json!([schema["type"], "null"]);
     }
     schema["description"] = json!(field.description);
@@ -118,6 +182,32 @@ fn email_backups_and_sources_are_written_with_all_keys_that_were_read() {
     for table in ["mail", "backups", "source"] {
         assert_eq!(again[table], file[table]);
     }
+}
+
+#[test]
+fn an_app_is_written_with_its_keys_in_the_order_of_exports() {
+    let text = r#"[[app]]
+name = "wiki"
+redirect_uris = ["https://wiki.example/back"]
+everybody = true
+flows = ["authorization_code"]
+public = false
+display_name = "Wiki"
+calls = ["billing"]
+subject = "mail"
+secret_count = 2
+
+[app.roles]
+admin = ["staff"]
+
+[app.claims]
+dept = "department"
+"#;
+    let document = Document::parse(text, "f").expect("valid");
+    assert_eq!(
+        toml::to_string(&document).expect("TOML").trim(),
+        text.trim()
+    );
 }
 
 #[test]

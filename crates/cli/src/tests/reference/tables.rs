@@ -5,9 +5,13 @@
 
 use std::fs;
 
-use quorid_admin::{json::terms::standard_role, site::settings::format_duration};
+use quorid_admin::{
+    json::{shape::Object, terms::standard_role},
+    site::settings::format_duration,
+};
+use quorid_api::proto::App;
 use quorid_directory::{
-    DirectorySetting, ObjectKind, Schema, SettingValueUnit, VisibleAttributes, app_options::flags,
+    DirectorySetting, ObjectKind, Schema, SettingValueUnit, VisibleAttributes, app_options::KEYS,
 };
 use quorid_frontend::metrics::Metrics;
 
@@ -102,7 +106,8 @@ fn the_table_of_attributes_is_current() {
             (false, true) => Some("service accounts"),
             (false, false) => None,
         };
-        let flag = flags().find(|(option, _)| option.attribute == row.number);
+        let option = KEYS.iter().find(|(_, number)| *number == row.number);
+        let field = option.and_then(|(key, _)| Object::cached::<App>().field(key));
         let groups = has(ObjectKind::Group).then_some("groups");
         let values = match (row.values_max, row.required) {
             (1, true) => "1, required".to_owned(),
@@ -119,7 +124,7 @@ fn the_table_of_attributes_is_current() {
                     .join(", "),
             ),
             Fact(values),
-            Prose(flag.map_or_else(String::new, |(_, flag)| inline(flag.help))),
+            Prose(field.map_or_else(String::new, |field| inline(&field.description))),
             Fact(if row.unique { "yes" } else { "" }.to_owned()),
             Fact(standard_role(row.changed_by.as_str()).to_owned()),
         ]

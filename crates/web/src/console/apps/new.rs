@@ -15,7 +15,7 @@ use quorid_admin::{
 use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLIENT_FLOW,
     CLIENT_KEY, OPENS_APP, ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI,
-    WORKLOAD, app::Kind, client::Flow, is_true,
+    WORKLOAD, app::Kind, client::Flow,
 };
 use quorid_presets::{SamlPreset, SsoAppPreset};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError};
@@ -457,13 +457,12 @@ fn spec(
     let form = Form::for_kind(visit, kind);
     let edits = fields::edits(reader, None, ObjectKind::Service, &visit.form)?;
     let edits = edits.map_err(CreateError::Fields)?;
-    // `values`, `value` and `flag` read what the form has for an attribute; `None` if it is empty.
+    // `values` and `value` read what the form has for an attribute; `None` if it is empty.
     let values = |attribute| {
         let edit = edits.iter().find(|edit| edit.attribute == attribute);
         edit.map(plan::texts)
     };
     let value = |attribute| values(attribute)?.pop();
-    let flag = |attribute| Some((attribute, is_true(&value(attribute)?)));
     let preset = preset_names(visit, kind);
     let takes_metadata = needs_metadata(visit, kind);
     let (required, if_missing) = form.required;
@@ -474,6 +473,19 @@ fn spec(
         ));
     }
     let default_flows = || form.flows.iter().map(Flow::to_string).collect();
+    let flows = values(CLIENT_FLOW).or_else(|| visit.form.find(HAS_FLOWS).map(|_| default_flows()));
+    let options = [
+        APP_NAME,
+        PUBLIC_CLIENT,
+        ASKS_CONSENT,
+        API_ADDRESS,
+        CALLS_API,
+        WORKLOAD,
+    ]
+    .into_iter()
+    .filter_map(|attribute| Some((attribute, values(attribute)?)))
+    .filter(|(_, values)| !values.is_empty())
+    .chain(flows.map(|flows| (CLIENT_FLOW, flows)));
     let mut spec = AppSpec {
         // Read the name as typed, not from `edits`: if it has capitals, that spelling becomes an
         // additional client id. The form field of an attribute is named `a-ATTRIBUTE`.
@@ -481,17 +493,9 @@ fn spec(
         preset: Some(preset.map_or("", |(name, _)| name).to_owned()),
         tenant: saml_preset_for(visit, kind).map(|_| visit.form.get(TENANT).trim().to_owned()),
         url: value(APP_ADDRESS),
-        display_name: value(APP_NAME),
         redirect_uris: values(REDIRECT_URI).unwrap_or_default(),
-        flags: [PUBLIC_CLIENT, ASKS_CONSENT]
-            .into_iter()
-            .filter_map(flag)
-            .collect(),
-        flows: values(CLIENT_FLOW).or_else(|| visit.form.find(HAS_FLOWS).map(|_| default_flows())),
-        api: value(API_ADDRESS),
-        calls: values(CALLS_API),
+        options: options.collect(),
         keys: values(CLIENT_KEY).map(|keys| keys.iter().map(|key| pasted.add(key)).collect()),
-        workloads: values(WORKLOAD),
         metadata: takes_metadata.then(|| pasted.add(visit.form.get("metadata"))),
         ..AppSpec::default()
     };
