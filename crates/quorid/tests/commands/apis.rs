@@ -213,6 +213,24 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
     ] {
         assert_eq!(cleared[key], expected, "{key}");
     }
+
+    // What a command prints can be sent back, and changes nothing.
+    let patch = |body: &Value| {
+        let file = directory.write_file("app.json", &body.to_string());
+        directory.run(&["api", "-X", "PATCH", "/apps/reports", "--input", &file])
+    };
+    for command in [
+        "app create reports --calls billing",
+        "app modify reports --access-token-lifetime 5m",
+        "app show reports",
+    ] {
+        let patched = patch(&directory.object(command));
+        assert!(patched.status.success(), "{command}: {patched:?}");
+        let app: Value = serde_json::from_slice(&patched.stdout).expect("JSON");
+        assert_eq!(app["plan"]["items"], json!([]), "{command}");
+    }
+    let rejected = patch(&json!({"client_secret": "chosen"}));
+    assert!(!rejected.status.success(), "{rejected:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,8 +11,9 @@ use prost_types::FieldMask;
 use quorid_admin::json::{
     Invalid,
     reader::{Reader, put_bytes, put_number},
-    shape::Count,
+    shape::{Count, Object},
 };
+use quorid_api::proto::AppSetup;
 use quorid_directory::ObjectKind;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value, value::RawValue};
@@ -57,11 +58,7 @@ pub(super) fn encode(route: &Route, parts: &Parts, body: &[u8]) -> Result<Reques
         }
         Content::Json { object, field } => {
             let mut json = parse_body(&parts.headers, body)?;
-            // Commands add the revision to the objects that they print, which must be valid bodies.
-            let fields = object.keyed_fields();
-            if !fields.iter().any(|field| field.key == REVISION) {
-                json.remove(REVISION);
-            }
+            remove_command_output(object, &mut json);
             check_path_agrees(&parameters, *field, &json)?;
             body_etag = json.get("etag").and_then(Value::as_str).map(str::to_owned);
             let mut reader = Reader::new(route.method == Method::PATCH);
@@ -158,6 +155,23 @@ fn put_query(route: &Route, query: &str, message: &mut Vec<u8>) -> Result<bool, 
     }
     message.extend(Reader::new(false).object(&route.query, json)?);
     Ok(dry_run)
+}
+
+/// Removes the keys that a command adds to the object that it prints, so that its output is a valid
+/// body. The revision identifies such output; in any other body, these keys are rejected.
+fn remove_command_output(object: &Object, json: &mut Map<String, Value>) {
+    let fields = object.keyed_fields();
+    if fields.iter().any(|field| field.key == REVISION) || json.remove(REVISION).is_none() {
+        return;
+    }
+    if object.name == "App" {
+        for key in ["outcome", "client_secret", "secrets"] {
+            json.remove(key);
+        }
+        for field in Object::cached::<AppSetup>().keyed_fields() {
+            json.remove(&field.key);
+        }
+    }
 }
 
 /// Returns the content type in lower case, without its parameters.

@@ -178,6 +178,7 @@ async fn finish(
     // This comes first, so that nothing can fail between creating and printing the secret.
     let mut settings = api::setup(app, preset, context).await?;
     let mut secret = String::new();
+    let mut shown = app.clone();
     if app.needs_secret
         && api::secrets(app, Read::Linearizable, context)
             .await?
@@ -188,6 +189,8 @@ async fn finish(
             ..CreateClientSecretRequest::default()
         };
         secret = context.client.call(request).await?.text;
+        // The secret has changed the version, so a request with this etag would fail.
+        shown.etag.clear();
     }
     setup::insert_secret(&mut settings, &secret);
     let mut text = outcome.to_text();
@@ -196,7 +199,7 @@ async fn finish(
     }
     text += &setup::to_text(&settings);
     let output = Output {
-        app: Json(app),
+        app: Json(&shown),
         outcome: outcome.as_str(),
         setup: Some(Json(&settings)),
         client_secret: &secret,
