@@ -37,7 +37,7 @@ DIRECTORY_KINDS = {
     "single sign-on": "account",
 }
 APP_TEXTS = """access_token_lifetime api display_name id_token_lifetime keys_url logout_notice_address
-    refresh_token_lifetime saml_entity saml_key saml_relay_state saml_scope settings signing_algorithm subject"""
+    refresh_token_lifetime saml_entity saml_key saml_relay_state saml_scope settings signing_algorithm"""
 MINUTES = {"d": 1440, "h": 60, "m": 1}
 
 
@@ -152,6 +152,9 @@ def app(line: Json) -> Json:
             "address": f"{line['url']}/" if line["url"] else attributes.get("app_address", ""),
             "api_scopes": grants(line["scopes"]),
             "roles": grants(line["roles"]),
+            "claims": stored_claims(line["claims"]),
+            "staff_claims": stored_claims(line["staff_claims"]),
+            "subject": ATTRIBUTES.get(line["subject"], line["subject"] or ""),
             "disabled": attributes.get("disabled", False),
             "everybody": bool(line["everybody"]),
             "flows": line["allowed_flows"],
@@ -162,6 +165,10 @@ def app(line: Json) -> Json:
             "token_format": attributes.get("token_format", ""),
         }
     )
+
+
+def stored_claims(claims: dict[str, str]) -> dict[str, str]:
+    return {name: ATTRIBUTES.get(source, source) for name, source in claims.items()}
 
 
 def grants(groups: dict[str, list[str]]) -> Json:

@@ -111,6 +111,13 @@ impl Converter {
                 .map(str::to_owned)
                 .collect()
         };
+        let mut options = message::from_spec(&spec);
+        options.subject = Schema::standard_name(&options.subject).to_owned();
+        for claims in [&mut options.claims, &mut options.staff_claims] {
+            for attribute in claims.values_mut() {
+                *attribute = self.schema.shown_name(attribute).to_owned();
+            }
+        }
         Ok(App {
             keys: keys.to_vec(),
             key_fingerprints: keys.iter().map(|key| fingerprint(key)).collect(),
@@ -125,7 +132,7 @@ impl Converter {
             needs_secret: parsed.needs_secret(),
             create_time: account.create_time,
             update_time: account.update_time,
-            ..message::from_spec(&spec)
+            ..options
         })
     }
 }

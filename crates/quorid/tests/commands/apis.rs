@@ -157,6 +157,7 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
         ("name", json!("portal")),
         ("client_ids", json!(["urn:portal", "Portal"])),
         ("calls", json!(["billing"])),
+        ("subject", json!("email")),
         ("roles", json!({"admin": ["staff"]})),
         ("claims", json!({"dept": "department"})),
         ("staff_claims", json!({"no": "employee_number"})),
@@ -194,7 +195,16 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
     }
     assert_eq!(directory.errors("app preview portal nobody").0, Some(3));
 
-    directory.printed("app modify portal --claim dept=real_name --role viewer=staff");
+    let changed = directory.printed(
+        "app modify portal --claim dept=real_name --role viewer=staff --id-token-lifetime 2h",
+    );
+    let is_new_value =
+        |line: &str| line.starts_with("  id_token_lifetime:") && line.ends_with("2h");
+    assert!(changed.lines().any(is_new_value), "{changed}");
+    let shown = directory.object("app show portal");
+    assert_eq!(shown["claims"], json!({"dept": "full_name"}));
+    let shown = directory.printed("app show portal");
+    assert_eq!(shown.matches("allowed flows").count(), 1, "{shown}");
     let claims = &directory.object("app preview portal ana")["id_token"];
     assert_eq!(claims["dept"], "Ana");
     assert_eq!(claims["roles"], json!(["admin", "viewer"]));

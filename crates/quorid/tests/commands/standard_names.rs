@@ -142,6 +142,14 @@ async fn a_custom_attribute_keeps_a_name_that_is_also_a_spelling() {
         json!(["person.name={first:real_name}"])
     );
     assert_eq!(wiki["subject"], "login_name");
+    run("service modify wiki --set api_address=urn:wiki --set open_to=everybody");
+    let app: serde_json::Value =
+        serde_json::from_str(&run("app show wiki --output json")).expect("JSON");
+    assert_eq!(
+        app["claims"],
+        json!({"contact": "mail", "private": "email"})
+    );
+    assert_eq!(app["subject"], "username");
 }
 
 #[tokio::test(flavor = "multi_thread")]

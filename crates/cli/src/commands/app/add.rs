@@ -26,7 +26,7 @@ use serde::Serialize;
 use super::{api, show::add_grants};
 use crate::shared::{
     app::{
-        outcome::{Outcome, assigned_to},
+        outcome::{Outcome, assigned_to, change_lines},
         setup,
     },
     context::Context,
@@ -194,6 +194,9 @@ async fn finish(
     }
     setup::insert_secret(&mut settings, &secret);
     let mut text = outcome.to_text();
+    if outcome.effect == Effect::Updated {
+        text += &change_lines(outcome.changes);
+    }
     if settings.saml.is_none() {
         text += &format!("\n\n{}", oauth_rows(app, &settings, &secret).to_text());
     }

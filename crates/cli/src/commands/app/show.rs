@@ -46,6 +46,7 @@ const OMITTED: &[&str] = &[
     "needs_secret",
     "create_time",
     "update_time",
+    "allowed_flows",
     "warnings",
 ];
 
@@ -101,6 +102,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     };
     setup::insert_secret(&mut settings, "");
     let mut rows = Fields::from_message(&app, OMITTED);
+    rows.push("allowed flows", &app.allowed_flows.join(", "));
     rows.push("assigned to", &assigned_to(&app));
     add_grants(&mut rows, &app);
     let is_lenient = !app.saml_entity.is_empty() && !app.saml_strict();
