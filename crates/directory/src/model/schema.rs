@@ -88,7 +88,7 @@ impl Schema {
     /// The built-in attributes, which every directory has.
     pub fn builtin() -> &'static Self {
         static BUILTIN: LazyLock<Schema> = LazyLock::new(|| Schema {
-            rows: builtin::rows().into(),
+            rows: rows().into(),
         });
         &BUILTIN
     }

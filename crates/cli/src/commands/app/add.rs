@@ -188,7 +188,7 @@ async fn finish(
             app: api::reference(app),
             ..CreateClientSecretRequest::default()
         };
-        secret = context.client.call(request).await?.text;
+        secret = context.client.call(request).await?.secret;
         // The secret has changed the version, so a request with this etag would fail.
         shown.etag.clear();
     }

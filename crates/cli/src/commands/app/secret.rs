@@ -80,10 +80,10 @@ pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
     ));
     let json = NewClientSecretJson {
         client_id: &app.client_id,
-        client_secret: &created.text,
+        client_secret: &created.secret,
         token: Json(&token),
     };
-    context.show(&json, escape(&created.text).into_owned())
+    context.show(&json, escape(&created.secret).into_owned())
 }
 
 async fn revoke(app: &App, id: String, context: &Context) -> CommandResult {
