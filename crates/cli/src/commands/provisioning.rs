@@ -35,6 +35,13 @@ Examples:
 A SCIM target receives all users who have access to the app, and the groups that grant that access. A webhook receives
 every directory change.";
 
+const MODIFY_EXAMPLES: &str = "\
+Examples:
+  quorid provisioning modify wiki --user-name email --adopt=false
+  quorid provisioning modify wiki --url https://docs.example.org/scim/v2 --secret-file token
+
+Only the settings you specify are changed. A list is replaced, and '' clears a setting.";
+
 const LIST_EXAMPLES: &str = "\
 Examples:
   quorid provisioning list
@@ -103,6 +110,9 @@ pub(crate) enum ProvisioningCommand {
     /// Adds a SCIM target or a webhook to an app
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<add::AddArgs>>),
+    /// Changes the URL or the options of a SCIM target or a webhook
+    #[command(after_help = MODIFY_EXAMPLES)]
+    Modify(Box<ClientArgs<add::ModifyArgs>>),
     /// Lists all SCIM targets and webhooks with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<NoArgs>),
@@ -186,6 +196,7 @@ impl ProvisioningCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, *c, add::add),
+            Self::Modify(c) => client(outer, *c, add::modify),
             Self::List(c) => client(outer, c, show::list),
             Self::Show(c) => client(outer, c, show::show),
             Self::Plan(c) => client(outer, c, show::plan),
@@ -229,6 +240,18 @@ impl AppArgs {
 }
 
 impl Selection {
+    /// Reads the selected target. Fails unless there is exactly one.
+    async fn target(&self, context: &Context) -> CommandResult<Receiver> {
+        let mut targets = self.targets(context).await?;
+        if targets.len() > 1 {
+            return Err(
+                CommandFailure::usage("the app has both a SCIM target and a webhook")
+                    .hint("--protocol scim, or --protocol webhook"),
+            );
+        }
+        Ok(targets.remove(0))
+    }
+
     /// Reads the selected targets. Fails if there are none.
     async fn targets(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
         let mut targets = context.client.receivers(Some(&self.app.name())).await?;

@@ -322,6 +322,19 @@ async fn options_files_and_forms_make_the_same_scim_target() {
         "--check",
         &by_file.write_file("again.toml", &exported),
     ]);
+
+    // Without its token URL, the target would get the client secret as its token.
+    let modify = "provisioning modify notes --adopt=false --token-url= --client-id= --scope=";
+    assert_eq!(by_options.refuse(&words(modify)), (Some(2), "USAGE".into()));
+    by_options.succeed(&words(&format!("{modify} --secret-file {secret}")));
+    let shown = by_options.succeed(&words("provisioning show notes --output json"));
+    for field in [
+        r#""adopt":false"#,
+        r#""scopes":[]"#,
+        r#""user_name":"email""#,
+    ] {
+        assert!(shown.contains(field), "{field}: {shown}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! Adds a target, and replaces its secret or its header.
+//! Adds a target, and changes its settings, its secret or its header.
 
 use std::path::{Path, PathBuf};
 
@@ -40,6 +40,17 @@ pub(crate) struct AddArgs {
     no_groups: bool,
     #[command(flatten)]
     flags: Flags<CreateTargetRequest>,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ModifyArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// Base URL of the SCIM server, or URL of the webhook
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
+    #[command(flatten)]
+    flags: Flags<UpdateTargetRequest>,
 }
 
 #[derive(Args, Debug)]
@@ -91,19 +102,29 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
     Ok(())
 }
 
+pub(super) async fn modify(args: ModifyArgs, context: &Context) -> CommandResult {
+    let (mut request, mut given) = args.flags.read()?;
+    let stored = args.selection.target(context).await?;
+    let target = request.target.get_or_insert_default();
+    target.app = stored.app;
+    target.protocol = stored.protocol;
+    if let Some(url) = args.url {
+        target.address = url;
+        given.paths.push("address".to_owned());
+    }
+    request.update_mask = Some(given);
+    request.etag = stored.etag;
+    let changed = context.client.call(request).await.map_err(failure)?;
+    show::summary(&changed, context)
+}
+
 pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> CommandResult {
-    let targets = args.selection.targets(context).await?;
-    let [target] = targets.as_slice() else {
-        return Err(
-            CommandFailure::usage("the app has both a SCIM target and a webhook")
-                .hint("--protocol scim, or --protocol webhook"),
-        );
-    };
+    let target = args.selection.target(context).await?;
     let mut request = SetTargetSecretRequest {
         app: args.selection.app.name().to_string(),
-        protocol: target.protocol.clone(),
+        protocol: target.protocol,
         secret: read_secret(args.secret_file.as_deref())?,
-        etag: target.etag.clone(),
+        etag: target.etag,
         ..SetTargetSecretRequest::default()
     };
     let generated = complete_secret(&request.protocol, &mut request.secret)?;

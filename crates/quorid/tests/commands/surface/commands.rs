@@ -362,6 +362,7 @@ impl Recorder {
             "provisioning approve wiki 14",
             "provisioning compare wiki",
             "provisioning pause wiki",
+            "provisioning modify wiki --adopt",
             "provisioning secret audit",
             "provisioning header audit --remove",
             &format!("provisioning rewind audit {}", added["revision"]),
