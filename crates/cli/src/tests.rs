@@ -139,6 +139,7 @@ fn wrong_command_lines_are_refused() {
         "bench --connections 0",
         "bench mail --rounds 0",
         "email set --no-test=false",
+        "backup set --no-recipients --new-key",
         "completions elvish",
         "demo --servers 0",
         "demo --port 80",

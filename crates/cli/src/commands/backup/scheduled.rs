@@ -85,6 +85,10 @@ pub(crate) struct SetArgs {
     /// Encrypt to a new key instead of the current keys; the new key is shown only once
     #[arg(long)]
     new_key: bool,
+    /// Remove the current keys. Backups then use the key from `quorid init` if a server has one,
+    /// and are otherwise not encrypted
+    #[arg(long, conflicts_with_all = ["recipients", "new_key"])]
+    no_recipients: bool,
     #[command(flatten)]
     ca: CaKeyOptions,
     /// Change the backup key even though both the old backup key and the CA key are lost
@@ -122,6 +126,8 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
             add_ca_recipients(&args.ca, args.old_key_lost, &recipients, context).await?;
         let backups = request.backups.get_or_insert_default();
         backups.settings.get_or_insert_default().recipients = recipients;
+    }
+    if changes_key || args.no_recipients {
         given.paths.push("recipients".to_owned());
     }
     request.update_mask = Some(given);
