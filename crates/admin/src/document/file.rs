@@ -258,7 +258,8 @@ impl Document {
             paths.extend(value.secret_file.iter_mut().chain(&mut value.header_file));
         }
         if let Some(Entry { value, .. }) = &mut self.sso {
-            paths.extend(value.logo.iter_mut().chain(&mut value.dark_logo));
+            let logos = value.logo.iter_mut().chain(&mut value.dark_logo);
+            paths.extend(logos.filter(|path| !path.as_os_str().is_empty()));
         }
         if let Some(Entry { value, .. }) = &mut self.mail {
             paths.extend(&mut value.secret_file);

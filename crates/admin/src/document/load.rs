@@ -57,6 +57,10 @@ fn read_secret(file: Option<&Path>, place: &str, files: &dyn Files) -> Result<Op
 
 fn read_logo(file: Option<&Path>, place: &str, files: &dyn Files) -> Result<Option<Vec<u8>>> {
     let Some(file) = file else { return Ok(None) };
+    // An empty image removes the logo.
+    if file.as_os_str().is_empty() {
+        return Ok(Some(Vec::new()));
+    }
     let bytes_max = SsoConfiguration::LOGO_BYTES_MAX;
     let image = files
         .read_bytes(file, bytes_max)
