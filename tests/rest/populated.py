@@ -157,6 +157,14 @@ class Site:
 @contextlib.contextmanager
 def start(settings: Mapping[str, str]) -> Iterator[Site]:
     """Starts and populates a server. `settings` are its environment variables."""
+    with start_empty(settings) as site:
+        _populate(site.api, site.closed)
+        yield site
+
+
+@contextlib.contextmanager
+def start_empty(settings: Mapping[str, str]) -> Iterator[Site]:
+    """Starts a server that has only single sign-on, and the admin `pipeline` in the group `admins`."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     with (
         socket.socket() as reserved,
@@ -176,7 +184,6 @@ def start(settings: Mapping[str, str]) -> Iterator[Site]:
         token = cluster.run_json("token", "create", "pipeline", "--scope", "write")["token"]
         api = Api(origin, cluster.authority, token)
         closed = f"127.0.0.1:{reserved.getsockname()[1]}"
-        _populate(api, closed)
         try:
             yield Site(cluster, api, Path(folder), closed)
         finally:
