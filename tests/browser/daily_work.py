@@ -439,6 +439,7 @@ def check_times(browser, directory, team):
         directory.run("modify", "ana", *own_zone.split())
         browser.open_object("accounts", name)
         browser.follow("Edit")
+        browser.field("Expires")
         browser.shows(f"Time zone: {shown_zone}")
         browser.pick("Expires", "2040-07-01T18:30", keys="07012040\t0630P")
         browser.press("Save")

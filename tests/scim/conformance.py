@@ -38,6 +38,8 @@ EXPLAINED = {
         "its group has a role, and so must not follow a claim" for verb in ("add", "replace")},
     **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:member_rule]":
         "its group has attributes that exclude a rule" for verb in ("add", "replace")},
+    **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group]":
+        "apps are not SCIM resources, so opens_app has no $ref; each attribute has its own check" for verb in ("add", "replace")},
     "scim-sanity: PATCH /Groups/{id} add member": "it adds somebody who does not exist",
 }
 
