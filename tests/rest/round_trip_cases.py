@@ -218,7 +218,7 @@ class Values:
             "claims": {self.word(): "department", self.word(): "title"},
             "staff_claims": {self.word(): "employee_number"},
             "mapped_claims": [f"{self.word()}.roles={{roles}}", f"{self.word()}={self.word()}"],
-            "subject": self.rng.choice(["mail", "login_name", "former_subject"]),
+            "subject": self.rng.choice(["email", "username", "former_subject"]),
             "client_ids": [self.word().title(), self.word()],
             "calls": ["billing"],
         }
