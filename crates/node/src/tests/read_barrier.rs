@@ -92,6 +92,8 @@ async fn a_leader_serves_reads_while_any_majority_answers() {
         for _ in 0..20 {
             leader.read_barrier().await.expect("one other answers");
         }
+        // The threads of a killed server end in the background, and could still answer.
+        cluster.networks[&cluster.servers[others[1 - mute]].name].fall_mute();
         cluster.kill(others[1 - mute]);
         let alone = leader.inner.barrier.pass().await;
         assert!(alone.is_err(), "nobody answers");
