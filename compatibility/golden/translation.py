@@ -67,6 +67,11 @@ def aliased(line: Json, **keys: str) -> Json:
     return line | {recorded: line[key] for recorded, key in keys.items() if key in line}
 
 
+def inactive_users(line: Json) -> Json:
+    after = line["after"]
+    return aliased(line, accounts="users") | {"after_ms": int(after[:-1]) * MINUTES[after[-1]] * 60_000 if after else 0}
+
+
 def account(line: Json) -> Json:
     attributes = string_lists(line["attributes"])
     if line["disabled"]:
@@ -271,5 +276,5 @@ TRANSLATIONS: dict[str, Callable[[Json], Json]] = {
     "schema": attribute,
     "source list": source,
     "sso show": sso,
-    "user inactive": lambda line: aliased(line, accounts="users"),
+    "user inactive": inactive_users,
 }

@@ -297,7 +297,7 @@ impl FakeServer {
             None => {
                 let anywhere = read
                     .is_some_and(|read| read.consistency > proto::Consistency::Linearizable.into())
-                    || call == "get_server";
+                    || ["backup", "get_server"].contains(&call);
                 let view = self.fake.view.borrow().clone();
                 if anywhere || view.leader_id == self.id {
                     let mut response = Response::new(answer);

@@ -318,7 +318,7 @@ fn invalid_json_lines_are_reported_and_skipped() {
         .iter()
         .map(|line| line.as_ref().unwrap().content.as_ref().unwrap_err())
         .collect();
-    assert!(messages[0].message.contains("real_name"));
+    assert!(messages[0].message.contains("full_name"));
     assert_eq!(messages[0].login_name, "ana");
     assert!(messages[2].message.contains("EOF"));
     assert!(messages[3].message.contains("expected an object"));

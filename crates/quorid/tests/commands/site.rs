@@ -207,7 +207,7 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
         .await;
     assert_eq!(email.wait_for(1).await[0].to, "olga@example.org");
 
-    assert!(text(&directory.json_of("backup now"), "warning").contains("not encrypted"));
+    assert!(text(&directory.json_of("backup now"), "gap").contains("not encrypted"));
     assert!(
         browser
             .open(at, "/console")
@@ -231,7 +231,7 @@ async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() 
         "{outdated:?}"
     );
     let key = directory.write_file("key", between(page.body(), "data-copy=\"Key\">", "<"));
-    assert!(text(&directory.json_of("backup now"), "warning").contains("one server's host"));
+    assert!(text(&directory.json_of("backup now"), "gap").contains("one server's host"));
     let mut files: Vec<_> = fs::read_dir(directory.file("backups"))
         .expect("a folder")
         .map(|entry| entry.expect("a file").path())

@@ -52,7 +52,7 @@ async fn commands_take_an_email_address_for_a_user() {
     run("user create abe Abe");
     let users = run("user list");
     let names = users.lines().filter_map(|row| row.split(' ').next());
-    assert!(names.eq(["USERNAME", "abe", "ana", "Zoe"]), "{users}");
+    assert!(names.eq(["USERNAME", "abe", "ana", "zoe"]), "{users}");
 
     run("group modify staff --set role=admin");
     let staff = run("group show staff");
