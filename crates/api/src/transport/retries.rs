@@ -482,8 +482,9 @@ impl FailedCallTries {
                 failure.server.is(voter) && failure.obstacle == Obstacle::Unreachable
             })
         };
-        // With half of the voters or more unreachable, the others are no majority.
-        if 2 * voters.iter().filter(is_unreachable).count() >= voters.len() {
+        // With half of the voters or more unreachable, the others are no majority. The list is
+        // empty if the HTTPS port hides their addresses.
+        if !voters.is_empty() && 2 * voters.iter().filter(is_unreachable).count() >= voters.len() {
             Obstacle::NoMajority
         } else {
             Obstacle::NoLeader
