@@ -152,8 +152,14 @@ impl Call<'_> {
         let patch = request.app.unwrap_or_default();
         let mask = request.update_mask.unwrap_or_default().paths;
         let mut pasted = Pasted::default();
-        let spec =
+        let mut spec =
             message::patch_spec(&stored, &patch, &mask, mode, &mut pasted).map_err(with_hints)?;
+        // A misspelled name would keep values that the caller meant to remove.
+        if let Some(key) = request.replace.iter().find(|key| !mask.contains(key)) {
+            let why = format!("`{}` is not in the update mask", key.escape_debug());
+            return Err(with_hints(Error::invalid(why).with_field("replace")));
+        }
+        spec.replaced = request.replace;
         let request = Request {
             etag,
             ..self.save_request(spec, Intent::Modify(mode), request.dry_run, id)

@@ -113,6 +113,8 @@ pub struct CheckedSpec {
     pub disables_consent: bool,
     /// The entry's table `attributes`, which the plan of the file applies.
     pub additional: Attributes,
+    /// Keys of the lists that are replaced, even if the request adds to the others.
+    pub replaced: Vec<String>,
     /// Warnings about the files and documents that were read.
     pub warnings: Vec<String>,
 }
@@ -214,6 +216,7 @@ impl AppSpec {
             saml,
             disables_consent,
             additional: self.attributes,
+            replaced: Vec::new(),
             warnings: Vec::new(),
         })
     }

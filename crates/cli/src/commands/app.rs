@@ -51,7 +51,8 @@ Examples:
   quorid app modify wiki --everybody         grants access to everyone, not just the app's groups
   quorid app modify wiki --calls billing --role admin=engineers --claim dept=department
 
-List options, such as --group and --redirect-uri, add to the app's current values.";
+List options, such as --group and --redirect-uri, add to the app's current values. To replace a list,
+pass '' first, as in --group '' --group staff.";
 
 const APPLY_EXAMPLES: &str = "\
 Examples:

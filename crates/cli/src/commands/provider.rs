@@ -41,7 +41,9 @@ const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid provider modify google --secret-file new-secret
 
-Only the settings you specify are changed. `quorid service disable NAME` disables an identity provider.";
+Only the settings you specify are changed. --quirk adds to the current list, and --admit keeps the rules for other claims.
+To replace either list, pass '' first, as in --admit '' --admit groups=staff. `quorid service disable NAME` disables an
+identity provider.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:

@@ -58,6 +58,20 @@ impl<M: ApiMessage> Flags<M> {
             CommandFailure::usage(format!("--{flag}: {}", error.why))
         })
     }
+
+    /// Returns the field names of the lists that were given `''`. A command that otherwise adds to
+    /// such a list replaces it.
+    pub(crate) fn replaced(&self) -> Vec<String> {
+        let object = Object::for_message::<M>();
+        let mut names = Vec::new();
+        for field in with_flags(&object) {
+            let mut given = self.matches.get_raw(&field.flag()).into_iter().flatten();
+            if matches!(field.count, Count::List | Count::Map) && given.any(OsStr::is_empty) {
+                names.push(field.proto_name.clone());
+            }
+        }
+        names
+    }
 }
 
 /// Requests with secrets have no `Debug`, which deriving would require.

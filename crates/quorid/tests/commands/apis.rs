@@ -224,6 +224,23 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
         assert_eq!(cleared[key], expected, "{key}");
     }
 
+    // An empty value before others replaces only that list.
+    directory.printed(
+        "app modify portal --role admin=staff --group-filter a-* --map-claim a=x --claim dept=department",
+    );
+    let replaced = directory.object(
+        "app modify portal --role= --role viewer=staff --group-filter= --group-filter b-* \
+         --map-claim= --map-claim b=y --claim nick=real_name",
+    );
+    for (key, expected) in [
+        ("roles", json!({"viewer": ["staff"]})),
+        ("group_filter", json!(["b-*"])),
+        ("mapped_claims", json!(["b=y"])),
+        ("claims", json!({"dept": "department", "nick": "full_name"})),
+    ] {
+        assert_eq!(replaced[key], expected, "{key}");
+    }
+
     // What a command prints can be sent back, and changes nothing.
     let patch = |body: &Value| {
         let file = directory.write_file("app.json", &body.to_string());

@@ -21,6 +21,7 @@ use crate::{
             API_ADDRESS, APP_ADDRESS, APP_NAME, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY,
             CLIENT_KEYS_ADDRESS, KEYED_ATTRIBUTES, MAPPED_CLAIM, OPEN_TO, PUBLIC_CLIENT,
             REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
+            spec_key,
         },
         keys,
         metadata::{Keys, Source},
@@ -59,13 +60,19 @@ impl StoredApp<'_> {
         !values(self.account, attribute).is_empty()
     }
 
+    /// Whether the request adds to the list with this key, such as `groups`.
+    pub(super) fn adds_to(self, spec: &CheckedSpec, key: &str) -> bool {
+        self.mode == Mode::Add && !spec.replaced.iter().any(|replaced| replaced == key)
+    }
+
     /// Whether the requested values are added to the stored ones instead of replacing them.
     fn only_adds(self, spec: &CheckedSpec, attribute: &str) -> bool {
         // A new SAML entity replaces the redirect URIs. Otherwise the old consumer URL would stay
         // the default and receive the new entity's assertions.
         let is_saml_consumer = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
         let clears = spec.requested(attribute).is_some_and(<[String]>::is_empty);
-        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_saml_consumer && !clears
+        let adds = self.adds_to(spec, spec_key(attribute).unwrap_or(attribute));
+        adds && LISTS.contains(&attribute) && !is_saml_consumer && !clears
     }
 
     /// Values that an attribute has after the command.
@@ -155,9 +162,10 @@ impl StoredApp<'_> {
     /// that it keeps, and the defaults that follow from its groups, SAML metadata or API URL.
     pub(super) fn add_defaults(self, spec: &mut CheckedSpec) {
         self.add_preset_defaults(spec);
-        if self.mode == Mode::Add {
-            self.keep_other_mappings(spec, SAML_ATTRIBUTE);
-            self.keep_other_mappings(spec, MAPPED_CLAIM);
+        for attribute in [SAML_ATTRIBUTE, MAPPED_CLAIM] {
+            if self.adds_to(spec, spec_key(attribute).unwrap_or(attribute)) {
+                self.keep_other_mappings(spec, attribute);
+            }
         }
         // Assigning groups to an app that is open to everyone restricts it to those groups.
         if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {

@@ -10,7 +10,7 @@ use quorid_directory::{
     grant_value,
 };
 
-use super::{Mode, PlannedNames, attributes::StoredApp};
+use super::{PlannedNames, attributes::StoredApp};
 use crate::{
     Change, Error, Result,
     apps::{
@@ -102,7 +102,8 @@ impl GroupChanges {
             .iter()
             .flatten()
             .map(|name| &by_name[name.as_str()]);
-        let replaces_groups = spec.everybody || replaces(spec.groups.as_deref(), stored.mode);
+        let adds = stored.adds_to(spec, "groups");
+        let replaces_groups = spec.everybody || replaces(spec.groups.as_deref(), adds);
         let mut seen_ids = BTreeSet::new();
         for group in access.groups_of(&stored.account.id) {
             seen_ids.insert(&group.id);
@@ -181,12 +182,12 @@ impl GroupChanges {
             // The request does not have this stored grant. It is a role unless it is a scope.
             let was_scope = old_scopes.contains(value);
             let is_scope = new_scopes.contains(value);
-            let listed = if was_scope || is_scope {
-                spec.scopes.as_deref()
+            let is_replaced = if was_scope || is_scope {
+                replaces(spec.scopes.as_deref(), stored.adds_to(spec, "scopes"))
             } else {
-                spec.roles.as_deref()
+                replaces(spec.roles.as_deref(), stored.adds_to(spec, "roles"))
             };
-            if is_new_app || replaces(listed, stored.mode) {
+            if is_new_app || is_replaced {
                 let revoked = self.revoked.entry(group.id.clone()).or_default();
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));
@@ -301,6 +302,6 @@ fn update(group: &str, edit: AttributeEdit) -> UpdateGroup {
 }
 
 /// Whether a requested list replaces the stored one.
-fn replaces<T>(requested: Option<&[T]>, mode: Mode) -> bool {
-    requested.is_some_and(|list| mode != Mode::Add || list.is_empty())
+fn replaces<T>(requested: Option<&[T]>, adds: bool) -> bool {
+    requested.is_some_and(|list| !adds || list.is_empty())
 }

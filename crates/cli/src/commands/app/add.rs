@@ -78,6 +78,7 @@ pub(super) async fn modify(args: AddAppArgs, context: &Context) -> CommandResult
         app: Some(requested.clone()),
         update_mask: Some(given),
         add: true,
+        replace: args.flags.replaced(),
         dry_run: args.dry_run,
         ..UpdateAppRequest::default()
     };

@@ -67,6 +67,8 @@ pub(super) async fn modify(
     let provider = request.provider.get_or_insert_default();
     let settings = provider.settings.get_or_insert_default();
     settings.name = old.name;
+    let replaced = args.flags.replaced();
+    let adds_to = |list: &str| !replaced.iter().any(|name| name == list);
     if !settings.admits.is_empty() {
         // Unlike the API's list, `--admit` replaces only the rules for the claims that it names.
         let preset = Preset::parse(&old.preset).unwrap_or_default();
@@ -82,9 +84,11 @@ pub(super) async fn modify(
                 .drain(..)
                 .map(|name| preset.organisation(&name)),
         );
-        keep_other_claims(&mut settings.admits, &old.admits);
+        if adds_to("admits") {
+            keep_other_claims(&mut settings.admits, &old.admits);
+        }
     }
-    if !provider.quirks.is_empty() {
+    if !provider.quirks.is_empty() && adds_to("quirks") {
         provider.quirks.extend(stored.quirks);
     }
     request.update_mask = Some(given);

@@ -28,6 +28,8 @@ async fn an_app_is_open_to_everybody_only_when_an_admin_says_so() {
     for (command, admitted) in [
         (&*format!("{WIKI} --everybody"), [true, true]),
         ("app modify wiki --group staff", [true, false]),
+        ("app modify wiki --group accounting", [true, true]),
+        ("app modify wiki --group= --group staff", [true, false]),
         ("group modify staff --clear opens_app", [false, false]),
         (MODIFY_WIKI, [false, false]),
         ("app modify wiki --everybody", [true, true]),
@@ -39,7 +41,7 @@ async fn an_app_is_open_to_everybody_only_when_an_admin_says_so() {
         assert_eq!(directory.admitted(), admitted, "{command}");
         assert_eq!(
             directory.object("app show wiki")["everybody"],
-            admitted[1],
+            command.ends_with("everybody"),
             "{command}"
         );
     }

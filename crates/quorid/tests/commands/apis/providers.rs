@@ -77,6 +77,14 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
         changed["admits"]
     );
 
+    // An empty value before others replaces the list.
+    directory.printed("provider modify github --quirk no_userinfo");
+    let replaced = directory.object(
+        "provider modify github --admit= --admit organisation=other --quirk= --quirk form_post",
+    );
+    assert_eq!(replaced["admits"], json!(["organisation=other"]));
+    assert_eq!(replaced["quirks"], json!(["form_post"]));
+
     assert!(
         directory
             .errors("modify github hub")
