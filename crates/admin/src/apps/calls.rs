@@ -11,7 +11,7 @@ use quorid_api::{
     },
 };
 use quorid_directory::{
-    ObjectChangeKind, ObjectChangeSummary, RequestId,
+    AttributeSyntax, ObjectChangeKind, ObjectChangeSummary, RequestId, Schema,
     app::{self, Kind},
 };
 use quorid_presets::{PRESETS, SAML_PRESETS};
@@ -370,6 +370,15 @@ fn describe_change(change: &Change) -> Change {
         && let Some(key) = spec_key(&change.name)
     {
         key.clone_into(&mut described.name);
+    }
+    // A flag that is off has no stored value.
+    let row = Schema::builtin().by_name(&change.name);
+    if row.is_ok_and(|row| matches!(row.syntax, AttributeSyntax::Flag)) {
+        for values in [&mut described.old, &mut described.new] {
+            if values.is_empty() {
+                values.push(false.to_string());
+            }
+        }
     }
     described
 }

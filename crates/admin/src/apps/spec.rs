@@ -22,8 +22,8 @@ pub(crate) use self::tokens::claim_name;
 pub use self::{options::Options, saml::SamlSpec};
 use super::{
     attribute::{
-        API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, OPEN_TO,
-        REDIRECT_URI, TOKEN_FORMAT, spec_key,
+        API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
+        LOGOUT_URI, OPEN_TO, REDIRECT_URI, TOKEN_FORMAT, spec_key,
     },
     groups::Grant,
     metadata::Source,
@@ -396,10 +396,10 @@ pub fn parse_value(syntax: AttributeSyntax, text: &str, what: &str) -> Result<St
 /// Like [`parse_value`], for the value of an attribute. The error names the attribute's key.
 fn parse_attribute(syntax: AttributeSyntax, text: &str, attribute: &str) -> Result<String> {
     // `app_name` could be mistaken for the name of the app.
-    let what = if attribute == APP_NAME {
-        "display name"
-    } else {
-        attribute
+    let what = match attribute {
+        APP_NAME => "display name",
+        ID_TOKEN_LIFETIME => "ID token lifetime",
+        attribute => attribute,
     };
     parse_value(syntax, text, what).map_err(|error| error.with_field(spec_key(attribute)))
 }

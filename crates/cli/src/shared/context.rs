@@ -110,6 +110,12 @@ impl Context {
             Some(login) => login.apply_to(settings)?,
             None => settings.clone(),
         };
+        let is_authenticated =
+            settings.cert.is_some() || settings.user.is_some() || settings.token.is_some();
+        if settings.servers.is_empty() && is_authenticated {
+            let why = "no server is configured";
+            return Err(missing_setting(settings, why, "servers", "127.0.0.1:7400"));
+        }
         if settings.servers.is_empty() {
             let why = "you are not logged in, and no server is configured";
             let failure = missing_setting(settings, why, "servers", "127.0.0.1:7400");
@@ -153,9 +159,7 @@ impl Context {
             login,
             config,
             cache,
-            is_authenticated: settings.cert.is_some()
-                || settings.user.is_some()
-                || settings.token.is_some(),
+            is_authenticated,
             timeout: settings.timeout,
             draft: Draft::default(),
         })

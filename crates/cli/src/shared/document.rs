@@ -7,6 +7,7 @@ use std::{io, path::Path};
 
 use quorid_admin::{
     Change, Files as _,
+    apps::attribute::APP_NAME,
     document::{
         difference::{Action, Difference},
         file::Document,
@@ -57,7 +58,11 @@ pub(crate) fn show_planned(difference: &Difference, context: &Context) -> Comman
 /// A line for each property of an existing object that changes.
 pub(crate) fn details(difference: &Difference) -> String {
     if difference.action == Action::Change {
-        change_lines(&difference.changes)
+        let changes = difference.changes.iter().map(|change| Change {
+            name: file_key(difference, &change.name).to_owned(),
+            ..change.clone()
+        });
+        change_lines(&changes.collect::<Vec<_>>())
     } else {
         String::new()
     }
@@ -96,6 +101,15 @@ fn fields(difference: &Difference) -> Vec<&str> {
     names.map(Schema::standard_name).collect()
 }
 
+/// The name of a property in text output. JSON keeps the name of the attribute.
+fn file_key<'a>(difference: &Difference, name: &'a str) -> &'a str {
+    if difference.kind == "app" && name == APP_NAME {
+        "display_name"
+    } else {
+        name
+    }
+}
+
 pub(crate) fn to_json(difference: &Difference) -> Value {
     let changes = difference.changes.iter();
     let changes: Vec<_> = changes.map(Change::with_standard_terms).collect();
@@ -114,7 +128,11 @@ pub(crate) fn to_text(difference: &Difference, prefix: &str) -> String {
     let text = format!("{prefix} the {} {}", difference.kind, difference.name);
     let mut text = text.trim_end().to_owned();
     if difference.action == Action::Change {
-        text += &format!(": {}", fields(difference).join(", "));
+        let mut names = fields(difference);
+        for name in &mut names {
+            *name = file_key(difference, name);
+        }
+        text += &format!(": {}", names.join(", "));
     }
     match difference.members {
         0 => {}

@@ -266,7 +266,7 @@ pub enum Rejection {
         "{}",
         match needed {
             Some(scope) => format!("this requires a token with the scope `{scope}`; this token's scope is insufficient"),
-            None => "this token does not allow this operation; use the web console, an admin certificate, \
+            None => "your login or token does not allow this operation; use the web console, an admin certificate, \
                 or the password of an account that has no MFA".to_owned(),
         }
     )]

@@ -326,7 +326,8 @@ async fn options_files_and_forms_make_the_same_scim_target() {
     // Without its token URL, the target would get the client secret as its token.
     let modify = "provisioning modify notes --adopt=false --token-url= --client-id= --scope=";
     assert_eq!(by_options.refuse(&words(modify)), (Some(2), "USAGE".into()));
-    by_options.succeed(&words(&format!("{modify} --secret-file {secret}")));
+    let printed = by_options.succeed(&words(&format!("{modify} --secret-file {secret}")));
+    assert_eq!(printed.trim(), "updated notes (scim)");
     let shown = by_options.succeed(&words("provisioning show notes --output json"));
     for field in [
         r#""adopt":false"#,

@@ -115,7 +115,8 @@ pub(super) async fn modify(args: ModifyArgs, context: &Context) -> CommandResult
     request.update_mask = Some(given);
     request.etag = stored.etag;
     let changed = context.client.call(request).await.map_err(failure)?;
-    show::summary(&changed, context)
+    let text = format!("updated {} ({})", changed.app, changed.protocol);
+    context.show(&Json(&changed), escape(&text).into_owned())
 }
 
 pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> CommandResult {

@@ -86,6 +86,8 @@ async fn flows_are_shown_and_replaced() {
         assert_ne!(code, Some(0), "{flows}");
     }
     assert_eq!(stated(), json!(["app", ["authorization_code"], true]));
+    let printed = directory.printed("app modify wiki --pkce=false");
+    assert!(printed.contains("pkce: true -> false"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
