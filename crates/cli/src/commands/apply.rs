@@ -28,7 +28,7 @@ Examples:
   quorid apply quorid.toml --dry-run
   quorid apply quorid.toml teams/*.toml --prune
   quorid apply quorid.toml --check           exit code 1 if the configuration has drifted
-  quorid apply --schema > quorid.schema.json for editors
+  quorid apply --schema > quorid.schema.json  for editors
 
 The file contains [settings], [sso] and the lists attribute, group, service, provider, app, receiver and source. Users
 are added with `quorid import` or via SCIM. If the first line is managed_by = \"NAME\", the file owns the objects in

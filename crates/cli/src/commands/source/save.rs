@@ -43,9 +43,9 @@ pub(crate) struct AddArgs {
     #[arg(long)]
     paused: bool,
     #[command(flatten)]
-    password: BindPassword,
-    #[command(flatten)]
     flags: Flags<CreateSourceRequest>,
+    #[command(flatten)]
+    password: BindPassword,
 }
 
 #[derive(Args, Debug)]
@@ -62,9 +62,9 @@ pub(crate) struct ModifyArgs {
     #[arg(long)]
     resume: bool,
     #[command(flatten)]
-    password: BindPassword,
-    #[command(flatten)]
     flags: Flags<UpdateSourceRequest>,
+    #[command(flatten)]
+    password: BindPassword,
 }
 
 #[derive(Args, Debug)]

@@ -137,7 +137,7 @@ const FIELDS: &[Field] = {
         field(Access, "needs_second_factor", "Require MFA"),
         field(Access, "needs_fresh_login", "Require re-authentication"),
         field(Owners, "owned_by", "Owners")
-            .hint("Usernames, one per line. Owners add and remove members."),
+            .hint("Usernames. Owners add and remove members."),
         field(Owners, "owned_by_group", "Owner groups").hint(
             "Group names, one per line. All their members become owners, and can add and \
          remove members of this group.",

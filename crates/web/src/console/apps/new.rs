@@ -98,7 +98,7 @@ const APP: Form = Form {
     groups: GroupsField {
         name: "groups",
         label: "Assigned groups",
-        help: "Group names, one per line.",
+        help: "Group names.",
     },
 };
 
@@ -146,7 +146,7 @@ const MACHINE: Form = Form {
     groups: GroupsField {
         name: "groups",
         label: "Groups",
-        help: "Group names, one per line. The app is added to these groups, and gets the scopes \
+        help: "Group names. The app is added to these groups, and gets the scopes \
          granted to them.",
     },
 };

@@ -318,7 +318,7 @@ pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
     let help = match row.syntax {
         _ if !declared.is_empty() => declared,
         AttributeSyntax::SshKey => "One key per line, as in the file id_ed25519.pub.",
-        AttributeSyntax::Reference if is_multi_valued => "Usernames, one per line.",
+        AttributeSyntax::Reference if is_multi_valued => "Usernames.",
         AttributeSyntax::Reference => "A username.",
         AttributeSyntax::Time => "For example 2026-12-31T18:00:00Z.",
         _ if is_multi_valued => "One per line.",

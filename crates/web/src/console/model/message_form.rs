@@ -125,7 +125,9 @@ fn html(field: &Field, ui: &'static UiRule, texts: &[String]) -> HtmlFormField {
         label = key.replace('_', " ");
         label[..1].make_ascii_uppercase();
     }
-    let mut help = problem::sentence(field.description.trim_end_matches('.'));
+    // Later paragraphs are for the API and the command line.
+    let summary = field.description.split("\n\n").next().unwrap_or_default();
+    let mut help = problem::sentence(summary.trim_end_matches('.'));
     let is_list = field.count == Count::List;
     let choices = ui.choice.iter().map(|name| (name.as_str(), name.as_str()));
     let line = HtmlFormField::new(key, &label, texts.join("\n"));

@@ -417,7 +417,7 @@ async fn new_page(
     if is_group {
         fields.push(
             HtmlFormField::lines("members", "Members", visit.form.get("members"))
-                .with_help("Optional. Usernames and group names, one per line.")
+                .with_help("Optional. Usernames and group names.")
                 .with_suggestions(SuggestionKind::Members),
         );
     } else {
