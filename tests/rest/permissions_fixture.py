@@ -289,5 +289,6 @@ class Fixture:
         # The first read asks the SCIM target, and stores its answer.
         must("GET /users/otto/offboarding?wait=30s")
         self.smtp.wait_for("ivy@")
+        wait_for(lambda: must("GET /provisioning-targets/chat/scim")["state"] == "current", "the first comparison")
         revision = change.headers["quorid-revision"]
         return ids | {"revision": revision, "time": must("GET /users/ben")["update_time"]}
