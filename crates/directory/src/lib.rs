@@ -12,6 +12,7 @@ mod accounts;
 mod apps;
 mod authentication;
 mod engine;
+pub mod events;
 mod groups;
 mod history;
 mod model;

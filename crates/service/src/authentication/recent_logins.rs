@@ -5,7 +5,6 @@
 //! gets the logins of all servers that answer.
 
 mod everybody;
-mod kinds;
 mod peers;
 mod recording;
 mod table;
@@ -13,18 +12,16 @@ mod table;
 use std::{cmp::Reverse, net::IpAddr};
 
 use parking_lot::MutexGuard;
+pub use quorid_directory::events::{Interface, LoginFailure, LoginWay};
 use quorid_directory::{
     Action, DirectoryObject, ObjectId, ObjectSelector, Principal, Role, Time,
     cli_client::find_client,
 };
 use quorid_state::ReadView;
 
+pub use self::everybody::AllLogins;
 pub(crate) use self::table::LoginTable;
 use self::table::{HOUR_MS, HOURS, MergedAttempts};
-pub use self::{
-    everybody::AllLogins,
-    kinds::{Interface, LoginFailure, LoginWay},
-};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, apps::sso::to_sso_app,
     authentication::bare_password::usable_roles,

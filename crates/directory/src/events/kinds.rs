@@ -1,6 +1,6 @@
 //! The interfaces and methods of logins, and the reasons for their failure.
 
-use quorid_directory::{LoginBlock, access::Refusal};
+use crate::{LoginBlock, access::Refusal};
 
 /// Defines an enum whose variants each have a machine-readable name and a human-readable label.
 macro_rules! labelled {
@@ -28,7 +28,8 @@ macro_rules! labelled {
                 }
             }
 
-            pub(super) fn parse(name: &str) -> Option<Self> {
+            /// Finds a variant by its name.
+            pub fn parse(name: &str) -> Option<Self> {
                 match name {
                     $($name => Some(Self::$Variant),)*
                     _ => None,

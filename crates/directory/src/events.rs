@@ -1,0 +1,5 @@
+//! Logins and their failures.
+
+mod kinds;
+
+pub use self::kinds::{Interface, LoginFailure, LoginWay};
