@@ -13,6 +13,7 @@ mod authentication;
 mod cluster;
 mod engine;
 mod error;
+mod events;
 mod groups;
 mod history;
 mod model;
@@ -78,6 +79,7 @@ pub use self::{
     },
     engine::{audit::Audit, keys::KeyedRequest},
     error::ServiceError,
+    events::{EventFeedPage, EventQuery, EventSearchPage, Events, VisibleEvent},
     groups::{
         GroupMember, Groups,
         delegation::{self, Delegation},
@@ -121,6 +123,7 @@ use quorid_runtime::{
     http_client,
     seams::{Clock, RandomByteSource},
 };
+pub use quorid_state::EventLogExtent;
 /// Error after a disk failure or a bug of the server.
 pub use quorid_storage::Fault;
 /// The rows of a backup.

@@ -13,6 +13,7 @@ mod apps;
 mod authentication;
 mod codec;
 mod engine;
+mod events;
 mod field;
 mod groups;
 mod history;
@@ -63,6 +64,7 @@ pub use self::{
         read_view::{ApiTokenCursor, ObjectHistoryCursor, ObjectHistoryPage, ReadView},
         write_batch::StateWriteBatch,
     },
+    events::{EventLogExtent, EventPage, EventRange, decode_events, encode_events},
     groups::{member::GroupMembersStep, settle::settle_committed_changes},
     model::{
         object::SearchPageLimits, search_index::Prefilter, search_source::SearchCandidateSource,
@@ -119,6 +121,10 @@ const TABLES: StateTableDefinitions = &[
     &keys::OUTCOMES.raw,
     &keys::PRIVILEGED.raw,
     &keys::ORDINARY.raw,
+    &events::NEW,
+    &events::BLOCKS,
+    &events::index::TABLE,
+    &events::PURGED.raw,
 ];
 
 /// Memory limit of the search index, as a multiple of the cache size. The default fits a million

@@ -37,6 +37,7 @@ row_bytes! {
     ObjectId: |id| id.as_bytes();
     RequestId: |id| id.as_bytes();
     TokenId: |id| id.as_bytes();
+    u64: |number| number.to_be_bytes();
     Revision: |revision| revision.0.to_be_bytes();
     Time: |time| time.0.to_be_bytes();
 }

@@ -57,6 +57,13 @@ impl Decision {
         }
     }
 
+    /// Whether the command was executed and accepted. A retry of a successful request has a
+    /// successful result too, but stores no outcome.
+    pub(crate) fn is_first_success(&self) -> bool {
+        let records_outcome = |event: &_| matches!(event, StateChangeEvent::OutcomeRecorded { .. });
+        self.outcome.result.is_ok() && self.events.iter().any(records_outcome)
+    }
+
     /// Converts the decision to the answer for the client, which contains no events.
     pub fn reply(self) -> CommandReply {
         CommandReply {

@@ -31,10 +31,7 @@ impl Impact {
         command: &Command,
         decision: &Decision,
     ) -> Result<Self, V::Error> {
-        // A retry of a successful request has a successful result too, but stores no outcome.
-        let records_outcome = |event: &_| matches!(event, StateChangeEvent::OutcomeRecorded { .. });
-        let is_executed =
-            decision.outcome.result.is_ok() && decision.events.iter().any(records_outcome);
+        let is_executed = decision.is_first_success();
         if is_executed && !may_be_login(&command.operation) {
             return Ok(Self::Change);
         }
@@ -63,6 +60,7 @@ fn may_be_login(operation: &Operation) -> bool {
             | Operation::NoteTokenUse { .. }
             | Operation::NoteLogin { .. }
             | Operation::NoteSweep(_)
+            | Operation::Events(_)
             | Operation::ForgetBackchannelLogouts(_)
             | Operation::ReportDeliveries(_)
     )

@@ -155,6 +155,8 @@ impl FeatureLevel {
     /// The admin API accepts access tokens, an admin's token creates credentials for service
     /// accounts, and tokens record their creator.
     pub(crate) const ADMIN_TOKENS: Self = Self(16);
+    /// The directory has an event log, and sends notifications.
+    pub const EVENTS: Self = Self(16);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(16);
 }

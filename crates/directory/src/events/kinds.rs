@@ -1,18 +1,23 @@
-//! The interfaces and methods of logins, and the reasons for their failure.
+//! The kinds of events, the interfaces and methods of logins, and the reasons for their failure.
+//!
+//! The names are stored, so they must not change.
 
-use crate::{LoginBlock, access::Refusal};
+use crate::{LoginBlock, LoginMethod, SecondFactorKind, access::Refusal};
 
 /// Defines an enum whose variants each have a machine-readable name and a human-readable label.
 macro_rules! labelled {
     ($(#[$doc:meta])* $Name:ident { $($Variant:ident: $name:literal, $label:literal;)* }) => {
         $(#[$doc])*
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum $Name {
             $(#[doc = $label] $Variant,)*
         }
 
         impl $Name {
-            /// Name in the API, and between servers.
+            /// All variants.
+            pub const ALL: &[Self] = &[$(Self::$Variant),*];
+
+            /// Name in the API and in stored events.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self {
@@ -37,6 +42,32 @@ macro_rules! labelled {
             }
         }
     };
+}
+
+labelled! {
+    /// What an event reports.
+    EventKind {
+        Login: "login", "login";
+        AppLogin: "app_login", "app login";
+        Token: "token", "token issued";
+        Denial: "denial", "request denied";
+        Change: "change", "change";
+        AdminAction: "admin_action", "admin action";
+        CheckFailed: "check_failed", "check failed";
+        CheckRecovered: "check_recovered", "check recovered";
+        AdminAdded: "admin_added", "new admin";
+        Gap: "gap", "events omitted";
+    }
+}
+
+impl EventKind {
+    /// The kinds that make up the login history of an account.
+    pub const LOGINS: [Self; 3] = [Self::Login, Self::AppLogin, Self::Token];
+
+    /// Whether this is one of [`Self::LOGINS`].
+    pub const fn is_login(self) -> bool {
+        matches!(self, Self::Login | Self::AppLogin | Self::Token)
+    }
 }
 
 labelled! {
@@ -92,6 +123,23 @@ labelled! {
         NoApiAccess: "no_api_access", "no access to the app's API";
         NameUnconfirmed: "name_unconfirmed", "app requires a confirmed username";
         AppClosed: "app_closed", "app disabled, or flow not allowed";
+    }
+}
+
+impl From<LoginMethod> for LoginWay {
+    fn from(method: LoginMethod) -> Self {
+        match method {
+            LoginMethod::Password => Self::Password,
+            LoginMethod::RememberedDevice => Self::RememberedDevice,
+            LoginMethod::PasswordAnd(SecondFactorKind::Passkey) => Self::PasswordAndPasskey,
+            LoginMethod::PasswordAnd(SecondFactorKind::Totp) => Self::PasswordAndCode,
+            LoginMethod::PasswordAnd(SecondFactorKind::RecoveryCode) => {
+                Self::PasswordAndRecoveryCode
+            }
+            LoginMethod::Passkey => Self::Passkey,
+            LoginMethod::Provider(_) | LoginMethod::ProviderOnRememberedDevice => Self::Provider,
+            LoginMethod::ProviderAnd(_) => Self::ProviderAndFactor,
+        }
     }
 }
 

@@ -126,6 +126,12 @@ settings! {
     /// 1 if the log is archived beside encrypted scheduled backups, otherwise 0.
     LogArchive: "log_archive", "1: changes are archived continuously, alongside encrypted backups",
         unit: Count, default: 1, range: 0..=1, level: LOG_ARCHIVE;
+    /// Maximum age of events, in ms.
+    Events: "events", "how long logins and other events are kept",
+        unit: Milliseconds, default: 400 * DAY_MS, range: HOUR_MS..=36_500 * DAY_MS, level: EVENTS;
+    /// Maximum total size of the events, in bytes.
+    EventsBytes: "events_bytes", "maximum size of the event log",
+        unit: Bytes, default: 512 * MIB, range: MIB..=1024 * 1024 * MIB, level: EVENTS;
 }
 
 /// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of

@@ -14,8 +14,7 @@ use std::{cmp::Reverse, net::IpAddr};
 use parking_lot::MutexGuard;
 pub use quorid_directory::events::{Interface, LoginFailure, LoginWay};
 use quorid_directory::{
-    Action, DirectoryObject, ObjectId, ObjectSelector, Principal, Role, Time,
-    cli_client::find_client,
+    Action, DirectoryObject, ObjectId, ObjectSelector, Principal, Time, cli_client::find_client,
 };
 use quorid_state::ReadView;
 
@@ -24,7 +23,7 @@ pub(crate) use self::table::LoginTable;
 use self::table::{HOUR_MS, HOURS, MergedAttempts};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, apps::sso::to_sso_app,
-    authentication::bare_password::usable_roles,
+    events::is_admin,
 };
 
 /// Recent logins of one account, at all servers.
@@ -272,12 +271,6 @@ fn entry(view: &ReadView, attempts: MergedAttempts) -> Result<LoginEntry, Servic
         app: app.transpose()?,
         failure: attempt.failure,
     })
-}
-
-/// Whether the client has an admin's certificate, or can use the admin role (`Role::Operator`).
-fn is_admin(caller: &Caller, view: &ReadView, principal: &Principal) -> Result<bool, ServiceError> {
-    Ok(matches!(principal, Principal::Admin(_))
-        || usable_roles(caller, view, principal)?.contains(&Role::Operator))
 }
 
 /// Permission to read the logins of one account.

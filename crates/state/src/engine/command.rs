@@ -150,6 +150,7 @@ stored_oneof! {
         EndStaleLogins { account } => EndStaleLogins(account),
         NoteSweep(cursor) => NoteSweep(cursor),
         RecordRequest(fingerprint) => RecordRequest(fingerprint),
+        Events(step) => Events(step),
         UseAssertion(assertion) => UseAssertion(assertion),
         IssueAdminToken(token) => IssueAdminToken(token),
         ConfigureSso(sso) => ConfigureSso(sso),

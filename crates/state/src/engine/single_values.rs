@@ -88,6 +88,8 @@ pub(crate) const TABLE: StateTable = StateTable {
             DirectorySetting::DormantLimit.stored_name(),
             DirectorySetting::ReadLease.stored_name(),
             DirectorySetting::LogArchive.stored_name(),
+            DirectorySetting::Events.stored_name(),
+            DirectorySetting::EventsBytes.stored_name(),
             TIMED_REQUESTS_FLOOR,
             LOGIN_EPOCH,
         ],

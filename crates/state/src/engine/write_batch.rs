@@ -15,6 +15,7 @@ use quorid_directory::{
     RequestId, Revision, RuleSet, Schema, SsoConfiguration, StagedChange, StagedChangeId,
     StateChangeEvent, StateView, StoredHash, Time, TokenId, UniqueValueKey, UsernameReservation,
     decide,
+    events::LogUpdate,
     provisioning::{Item, ProvisioningTarget, RemoteCopy, TargetId},
     reject_above_level,
 };
@@ -36,6 +37,7 @@ use crate::{
     accounts::{account_invitation, last_login},
     apps::{assertion, sso},
     authentication::{revocation, token, tokens_by_app, verifier},
+    events,
     groups::{delegation, member, rule_cache::RuleCache, staged},
     history::{change, expirations, redaction, tombstone},
     model::{counts, object, schema, search_index::SearchIndex, unique},
@@ -70,6 +72,7 @@ pub struct StateWriteBatch<'b, 't> {
     added_groups: i64,
     outcomes: Outcomes,
     history: HistoryExtent,
+    event_log: events::Writer,
     next_expiry: NextExpiry,
     /// The groups' membership rules, read on first use and again after an event outdates them.
     rules: LazyRules,
@@ -179,6 +182,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             level_changed: false,
             read_lease: single_values::read_lease(batch)?,
             added_groups: 0,
+            event_log: events::Writer::default(),
             next_expiry: NextExpiry::Unknown,
             rules: LazyRules::new(rule_cache.get(batch.sum())),
             rule_cache,
@@ -244,18 +248,26 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         let mut impact = Impact::Change;
         // A command that needs a higher feature level may have fields that this server does not
         // know. So only its level and time are read, and it is rejected.
+        let mut decoded = None;
         let decision = if command.level() > self.level {
             reject_above_level(&*self, revision, command.time(), command.level())?
         } else {
-            let command = command.decode()?;
-            let decision = decide(&*self, revision, &command)?;
+            let command = decoded.insert(command.decode()?);
+            let decision = decide(&*self, revision, command)?;
             if self.read_lease.is_some() {
-                impact = Impact::classify(&*self, &command, &decision)?;
+                impact = Impact::classify(&*self, command, &decision)?;
             }
             decision
         };
         for event in &decision.events {
             self.record(event)?;
+        }
+        if let Some(command) = decoded
+            && self.level >= FeatureLevel::EVENTS
+        {
+            let update = LogUpdate::derive(command, &decision, self.clock);
+            self.event_log
+                .apply(self.batch, revision, self.clock, update)?;
         }
         self.applied(at);
         Ok((decision.reply(), impact))
@@ -608,6 +620,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         search_index.update(revision, &self.changed_objects);
         touched.add(revision, &self.touched);
         self.batch.set_number(CLOCK, self.clock.0)?;
+        self.event_log.finish(self.batch)?;
         if self.next_number_changed {
             self.batch.set_number(NEXT_NUMBER, self.next_number)?;
         }

@@ -28,6 +28,7 @@ use crate::{
         level::FeatureLevel,
         view::StateView,
     },
+    events,
     groups::{
         delegation,
         origins::SourceMembers,
@@ -237,6 +238,8 @@ pub enum Operation {
     /// Changes nothing. Its outcome records that an admin's request with this fingerprint has
     /// succeeded, for a request that takes several commands or none.
     RecordRequest(RequestFingerprint),
+    /// Appends to the event log, or tidies it. Only servers propose this operation; clients cannot.
+    Events(events::Step),
     /// Consumes a client assertion whose signature a server has verified. Only servers propose this
     /// operation; clients cannot.
     UseAssertion(Assertion),
@@ -413,6 +416,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 self.check_permissions(Action::Operate)?;
                 Ok(self.no_change())
             }
+            // The event log is apart from the other state: see `LogUpdate`.
+            Operation::Events(_) => Ok(self.no_change()),
             Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
             Operation::IssueAdminToken(token) => self.issue_admin_token(token),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
@@ -522,7 +527,7 @@ impl Operation {
                     || step.ignores_attributes();
             }
             Self::ControlTarget(request) => is_new = request.destination.is_some(),
-            Self::RecordRequest(_) => is_new = true,
+            Self::RecordRequest(_) | Self::Events(_) => is_new = true,
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }
             | Self::Delete { .. }
@@ -766,6 +771,8 @@ impl Operation {
                 .number(cursor.last_pass_end.0)
                 .bytes(cursor.account.as_bytes()),
             Operation::RecordRequest(fingerprint) => hash.tag(58).bytes(fingerprint.as_bytes()),
+            // Only servers make these requests, and they never reuse an id.
+            Operation::Events(_) => hash.tag(70),
             Operation::RunDueTask => hash.tag(43),
             // The destination is left out, because a retry may have one only after an upgrade.
             Operation::ControlTarget(control) => {

@@ -1,0 +1,25 @@
+//! The event log: recording events, and reading them.
+//!
+//! The directory derives an event from each command that begins a login or changes an object. All
+//! other events wait in this server's buffer for about a second.
+
+mod buffer;
+mod search;
+
+pub(crate) use self::search::is_admin;
+pub use self::search::{EventFeedPage, EventQuery, EventSearchPage, VisibleEvent};
+use crate::DirectoryService;
+
+/// The service's operations for the event log.
+#[derive(Clone, Copy)]
+pub struct Events<'a> {
+    service: &'a DirectoryService,
+}
+
+impl DirectoryService {
+    /// Returns the operations for the event log.
+    #[must_use]
+    pub fn events(&self) -> Events<'_> {
+        Events { service: self }
+    }
+}

@@ -1,0 +1,359 @@
+//! Searching and following the log, with the rules about who sees what.
+//!
+//! Auditors, user managers and admins read all events. Others read the logins of their own
+//! account, and the help desk those of users without a role. Only admins see the IP addresses of
+//! other accounts, or search by one.
+
+use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+
+use quorid_directory::{
+    FeatureLevel, ObjectId, ObjectSelector, Principal, Rejection, Role, StateView as _, Time,
+    cli_client::find_client,
+    events::{Event, EventFilter, EventId, EventKind, Outcome},
+    last_record_of_deleted,
+};
+use quorid_runtime::{
+    access::AccessDenied,
+    turns::{SEARCHES, turn},
+};
+use quorid_state::{EventLogExtent, EventRange, ReadView};
+use quorid_storage::Fault;
+use tokio::time::{Instant, timeout_at};
+
+use super::Events;
+use crate::{
+    AtRevision, Caller, ReadConsistency, ServiceError, authentication::bare_password::usable_roles,
+    model::objects::object_or_deleted,
+};
+
+const WHAT: &str = "reading events";
+/// Number of bounded reads after which a page is returned, even if it is not full.
+const STEPS_MAX: usize = 20;
+
+/// Conditions of a search, as a client states them.
+#[derive(Debug, Clone, Default)]
+pub struct EventQuery {
+    /// An account that acted or was acted on. It may be deleted.
+    pub account: Option<ObjectSelector>,
+    /// An app or an API. It may be deleted.
+    pub app: Option<ObjectSelector>,
+    /// IP address of the client.
+    pub address: Option<IpAddr>,
+    /// The allowed kinds; empty allows all.
+    pub kinds: Vec<EventKind>,
+    /// Success or failure.
+    pub outcome: Option<Outcome>,
+    /// The earliest time.
+    pub since: Option<Time>,
+    /// The first time that no longer matches.
+    pub until: Option<Time>,
+}
+
+/// An event as a client may see it, with the present names of its objects. A name is empty if there
+/// is no such object, or if nothing is known of it anymore.
+#[derive(Debug, Clone)]
+pub struct VisibleEvent {
+    /// Id of the event.
+    pub id: EventId,
+    /// The event, without its IP address if the client may not see that.
+    pub event: Event,
+    /// Username of `event.account`.
+    pub username: String,
+    /// Name of `event.app`, as commands and the API take it.
+    pub app: String,
+    /// Username or group name of `event.target`.
+    pub target: String,
+}
+
+/// A page of a search, the newest event first.
+#[derive(Debug)]
+pub struct EventSearchPage {
+    /// The events. A page may be short or empty although more follow.
+    pub events: Vec<VisibleEvent>,
+    /// The value of `before` for the next page; `None` on the last page.
+    pub next: Option<EventId>,
+}
+
+/// A page of the feed, the oldest event first.
+#[derive(Debug)]
+pub struct EventFeedPage {
+    /// The events. The first is a gap if events after the cursor were removed before this read.
+    pub events: Vec<VisibleEvent>,
+    /// The value of `after` for the next page.
+    pub cursor: EventId,
+    /// Whether the next page may have events already.
+    pub has_more: bool,
+}
+
+/// A client's permission to read the events of a query.
+struct Permit {
+    filter: EventFilter,
+    /// The client's account, whose IP addresses it may see.
+    own: Option<ObjectId>,
+    sees_all_addresses: bool,
+    /// The only account whose events the client may see, unless it may see all.
+    only: Option<ObjectId>,
+}
+
+impl Events<'_> {
+    /// Returns up to `limit` matching events before a position, or the newest ones.
+    pub async fn search(
+        self,
+        caller: &Caller,
+        query: &EventQuery,
+        before: Option<EventId>,
+        limit: usize,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<EventSearchPage>, ServiceError> {
+        self.service.wait_until_fresh(caller, consistency).await?;
+        let permit = self.authorize(caller, query).await?;
+        let range = EventRange::Before(before.unwrap_or(EventId::MAX));
+        let (events, position, is_complete) = self.read(caller, &permit, range, limit).await?;
+        let next = (!is_complete).then_some(position);
+        AtRevision::read_from(&self.service.node.read()?, EventSearchPage { events, next })
+    }
+
+    /// Returns up to `limit` matching events after a position, or the oldest ones. If there are
+    /// none, waits up to `wait` for one. A reader that passes on the cursor gets each event once,
+    /// whichever servers it asks.
+    pub async fn feed(
+        self,
+        caller: &Caller,
+        query: &EventQuery,
+        after: Option<EventId>,
+        limit: usize,
+        wait: Duration,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<EventFeedPage>, ServiceError> {
+        let node = &self.service.node;
+        let deadline = Instant::now() + wait;
+        self.service.wait_until_fresh(caller, consistency).await?;
+        let mut cursor = after;
+        loop {
+            let revision = node.applied();
+            // The client may have lost its permission while it waited.
+            let permit = self.authorize(caller, query).await?;
+            let range = EventRange::After(cursor.unwrap_or_default());
+            let (events, position, is_complete) = self.read(caller, &permit, range, limit).await?;
+            if events.is_empty()
+                && is_complete
+                && Instant::now() < deadline
+                && let Ok(Ok(())) = timeout_at(deadline, node.wait_beyond(revision)).await
+            {
+                cursor = Some(position);
+                continue;
+            }
+            let page = EventFeedPage {
+                events,
+                cursor: position,
+                has_more: !is_complete,
+            };
+            return AtRevision::read_from(&node.read()?, page);
+        }
+    }
+
+    /// The size and the ends of the log, for this server's own use.
+    pub fn extent(self) -> Result<EventLogExtent, ServiceError> {
+        Ok(self.service.node.read()?.event_log()?)
+    }
+
+    async fn authorize(self, caller: &Caller, query: &EventQuery) -> Result<Permit, ServiceError> {
+        let service = self.service;
+        let permissions = service.permissions();
+        let principal = match &query.account {
+            Some(_) if caller.admin.is_none() && caller.has_login() => {
+                service.authenticator().authenticate(caller).await?
+            }
+            Some(_) | None => service.authorize_auditor(caller, WHAT).await?,
+        };
+        let view = service.node.read()?;
+        let action = quorid_directory::Action::ReadHistory(None);
+        let reads_all = permissions
+            .check_permission(caller, &view, &principal, action)
+            .is_ok();
+        let sees_all_addresses = is_admin(caller, &view, &principal)?;
+        let current = view.level()?;
+        drop(view);
+
+        let mut only = None;
+        if !reads_all {
+            let Some(account) = &query.account else {
+                return Err(AccessDenied::AdminNeeded { what: WHAT }.into());
+            };
+            only = Some(service.logins().authorize(caller, account).await?.account);
+        }
+        let needed = FeatureLevel::EVENTS;
+        if current < needed {
+            let rejection = Rejection::FeatureLevel { needed, current };
+            return Err(ServiceError::rejected(rejection, service.node.applied()));
+        }
+        let own = principal.account();
+        let account = self.find(query.account.as_ref(), reads_all)?;
+        // Otherwise a client could find out an address by guessing it.
+        if query.address.is_some() && !sees_all_addresses && (only.is_none() || only != own) {
+            let what = "searching events by IP address";
+            return Err(AccessDenied::AdminNeeded { what }.into());
+        }
+        let filter = EventFilter {
+            account,
+            app: self.find(query.app.as_ref(), reads_all)?,
+            address: query.address.map(|address| address.to_canonical()),
+            kinds: query.kinds.clone(),
+            outcome: query.outcome,
+            since: query.since,
+            until: query.until,
+        };
+        Ok(Permit {
+            filter,
+            own,
+            sees_all_addresses,
+            only,
+        })
+    }
+
+    /// Resolves a name. An id need not exist anymore.
+    fn find(
+        self,
+        selector: Option<&ObjectSelector>,
+        finds_deleted: bool,
+    ) -> Result<Option<ObjectId>, ServiceError> {
+        let selector = match selector {
+            None => return Ok(None),
+            Some(ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) => {
+                return Ok(Some(*id));
+            }
+            Some(name) => name,
+        };
+        let view = self.service.node.read()?;
+        let missing = match view.find(selector)? {
+            Ok(object) => return Ok(Some(object.id)),
+            Err(missing) => missing,
+        };
+        if finds_deleted && let Ok(deleted) = selector.find_deleted(&view)? {
+            return Ok(Some(deleted.object.id));
+        }
+        Err(ServiceError::rejected(missing, view.revision()?))
+    }
+
+    /// Returns the events of a page, the position after them, and whether the search is complete.
+    async fn read(
+        self,
+        caller: &Caller,
+        permit: &Permit,
+        mut range: EventRange,
+        limit: usize,
+    ) -> Result<(Vec<VisibleEvent>, EventId, bool), ServiceError> {
+        let mut events = Vec::new();
+        let mut is_complete = false;
+        for _ in 0..STEPS_MAX {
+            {
+                let view = self.service.node.read()?;
+                let (floor, _) = view.event_ids()?;
+                let mut names = Names::new(&view);
+                if let EventRange::After(cursor) = range
+                    && cursor < floor
+                {
+                    // A reader that starts at the beginning has missed nothing that it expected.
+                    if cursor != EventId::default() {
+                        events.push(names.show(floor, removed(&view, self.service.time())?)?);
+                    }
+                    range = EventRange::After(floor);
+                }
+                if events.len() >= limit {
+                    break;
+                }
+                let page = view.events(&permit.filter, range, limit - events.len())?;
+                for (id, event) in page.events {
+                    if let Some(event) = permit.reduce(event) {
+                        events.push(names.show(id, event)?);
+                    }
+                }
+                range = page.rest;
+                is_complete = page.is_complete;
+            }
+            if is_complete || events.len() >= limit {
+                break;
+            }
+            turn(&SEARCHES, caller.source()).await;
+        }
+        let (EventRange::After(position) | EventRange::Before(position)) = range;
+        Ok((events, position, is_complete))
+    }
+}
+
+impl Permit {
+    /// Reduces an event to what the client may see.
+    fn reduce(&self, mut event: Event) -> Option<Event> {
+        if self.only.is_some() && (event.account != self.only || !event.kind.is_login()) {
+            return None;
+        }
+        if !self.sees_all_addresses && (self.own.is_none() || event.account != self.own) {
+            event.address = None;
+        }
+        Some(event)
+    }
+}
+
+/// The gap for events that retention has removed before a reader got them.
+fn removed(view: &ReadView, now: Time) -> Result<Event, Fault> {
+    let time = view.event_log()?.oldest.unwrap_or(now);
+    Ok(Event {
+        count: 0,
+        detail: "older events were removed before they were read".to_owned(),
+        ..Event::new(EventKind::Gap, time)
+    })
+}
+
+/// Looks up the names of objects, each once.
+pub(crate) struct Names<'a> {
+    view: &'a ReadView,
+    known: BTreeMap<ObjectId, String>,
+}
+
+impl<'a> Names<'a> {
+    pub(crate) fn new(view: &'a ReadView) -> Self {
+        let known = BTreeMap::new();
+        Self { view, known }
+    }
+
+    /// Adds the names to an event.
+    pub(crate) fn show(&mut self, id: EventId, event: Event) -> Result<VisibleEvent, Fault> {
+        Ok(VisibleEvent {
+            id,
+            username: self.get(event.account)?,
+            app: self.get(event.app)?,
+            target: self.get(event.target)?,
+            event,
+        })
+    }
+
+    fn get(&mut self, id: Option<ObjectId>) -> Result<String, Fault> {
+        let Some(id) = id else {
+            return Ok(String::new());
+        };
+        if let Some(name) = self.known.get(&id) {
+            return Ok(name.clone());
+        }
+        // `find_client` also knows the built-in client of the command line.
+        let name = if let Some(object) = object_or_deleted(self.view, &id)? {
+            object.name().to_owned()
+        } else if let Some(client) = find_client(self.view, &id)? {
+            client.name().to_owned()
+        } else {
+            let record = last_record_of_deleted(self.view, &id)?;
+            record.map(|(_, record)| record.name).unwrap_or_default()
+        };
+        self.known.insert(id, name.clone());
+        Ok(name)
+    }
+}
+
+/// Whether the client has an admin's certificate, or can use the admin role (`Role::Operator`).
+pub(crate) fn is_admin(
+    caller: &Caller,
+    view: &ReadView,
+    principal: &Principal,
+) -> Result<bool, ServiceError> {
+    Ok(matches!(principal, Principal::Admin(_))
+        || usable_roles(caller, view, principal)?.contains(&Role::Operator))
+}
