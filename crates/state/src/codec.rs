@@ -278,7 +278,7 @@ stored_enum! {
         History HistoryBytes Tombstones ReservedNames Lockout LockoutFailures SessionIdle
         SessionLifetime RememberedDevices FreshLogin RolesNeedSecondFactor RolesNeedFreshLogin
         VisibleAttributes Confirmations EverybodyNeedsSecondFactor AccessTokenLimit RefreshTokenLimit
-        DormantAfter DormantLimit ReadLease LogArchive;
+        DormantAfter DormantLimit ReadLease LogArchive Events EventsBytes;
     Irreversible as proto::not_reversible::Why, "reason why a change stays":
         Password Deletion Erased Directory Token Timed;
 }

@@ -13,8 +13,6 @@
 mod block;
 pub(crate) mod index;
 mod read;
-#[cfg(test)]
-mod tests;
 mod write;
 
 use prost::Message as _;

@@ -1,5 +1,6 @@
 //! Tests that compare the directory's state on disk with the in-memory model.
 
+mod event_log;
 mod keys;
 mod levels;
 mod lifecycle;

@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use quorid_directory::{
-    FeatureLevel, ObjectId, ObjectSelector, Principal, Rejection, Role, StateView as _, Time,
+    FeatureLevel, ObjectId, ObjectSelector, Principal, Rejection, Role, Time,
     cli_client::find_client,
     events::{Event, EventFilter, EventId, EventKind, Outcome},
     last_record_of_deleted,

@@ -20,8 +20,7 @@ use crate::{
 
 /// Number of new events at which they are sealed.
 const SEAL_AT: u64 = 1_024;
-/// Maximum number of blocks that one command removes or rewrites for one reason. A batch of events
-/// adds fewer.
+/// Maximum number of blocks that one command removes or rewrites for one reason.
 const BLOCKS_MAX: usize = 64;
 /// Maximum number of purged objects that one command works on.
 const PURGED_MAX: usize = 64;
@@ -79,14 +78,12 @@ struct Log<'a, 't> {
 impl Log<'_, '_> {
     fn append(&mut self, revision: Revision, mut events: Vec<Event>) -> Result<(), Fault> {
         // An event may have waited at its server while its account was purged.
-        if events.iter().any(|event| event.interface.is_some()) {
-            for event in &mut events {
-                if let Some(account) = &event.account
-                    && !object::TABLE.contains(self.batch, account)?
-                    && !tombstone::TABLE.contains(self.batch, account)?
-                {
-                    event.anonymize();
-                }
+        for event in &mut events {
+            if let Some(account) = &event.account
+                && !object::TABLE.contains(self.batch, account)?
+                && !tombstone::TABLE.contains(self.batch, account)?
+            {
+                event.anonymize();
             }
         }
         let ids = (0..).map(|index| EventId { revision, index });
@@ -157,15 +154,17 @@ impl Log<'_, '_> {
         Ok(())
     }
 
-    /// Changes the events of a block.
+    /// Changes the events of a block. `change` returns whether it has changed any.
     fn rewrite(
         &mut self,
         number: u64,
-        change: impl FnOnce(&TableWriteBatch<'_>, &mut Block) -> Result<(), Fault>,
+        change: impl FnOnce(&TableWriteBatch<'_>, &mut Block) -> Result<bool, Fault>,
     ) -> Result<(), Fault> {
         let (mut block, bytes) = read_block(self.batch, number)?;
         let count = block.events.len() as u64;
-        change(self.batch, &mut block)?;
+        if !change(self.batch, &mut block)? {
+            return Ok(());
+        }
         let value = block.encode();
         self.head.sealed = self.head.sealed - count + block.events.len() as u64;
         self.head.bytes = self.head.bytes - bytes + value.len() as u64;
@@ -229,7 +228,7 @@ impl Log<'_, '_> {
                 self.head.floor = first.events[expired - 1].0;
                 self.rewrite(self.head.first_block, |_, block| {
                     block.events.drain(..expired);
-                    Ok(())
+                    Ok(true)
                 })?;
             }
         }
@@ -281,13 +280,13 @@ impl Log<'_, '_> {
     }
 }
 
-/// Applies the purges whose erasure is not complete to some events.
+/// Applies the purges whose erasure is not complete. Returns whether any concerns the events.
 pub(super) fn omit_purged(
     rows: &impl StateTableReader,
     events: &mut Vec<(EventId, Event)>,
-) -> Result<(), Fault> {
+) -> Result<bool, Fault> {
     if rows.count(&PURGED.raw)? == 0 {
-        return Ok(());
+        return Ok(false);
     }
     let named = events
         .iter()
@@ -300,7 +299,7 @@ pub(super) fn omit_purged(
         }
     }
     events.retain_mut(|(_, event)| event.erase(|id| purged.contains(id)));
-    Ok(())
+    Ok(!purged.is_empty())
 }
 
 pub(super) fn setting(rows: &impl StateTableReader, name: DirectorySetting) -> Result<u64, Fault> {

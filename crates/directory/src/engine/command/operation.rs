@@ -527,6 +527,10 @@ impl Operation {
                     || step.ignores_attributes();
             }
             Self::ControlTarget(request) => is_new = request.destination.is_some(),
+            Self::Configure(changes) => {
+                let mut levels = changes.iter().map(|change| change.setting().level());
+                is_new = levels.any(|level| level > FeatureLevel::OLDEST_SERVED);
+            }
             Self::RecordRequest(_) | Self::Events(_) => is_new = true,
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }
@@ -535,7 +539,6 @@ impl Operation {
             | Self::Purge { .. }
             | Self::FreeName { .. }
             | Self::Revert { .. }
-            | Self::Configure(_)
             | Self::Lock { .. }
             | Self::DefineAttribute { .. }
             | Self::Invitations(_)
