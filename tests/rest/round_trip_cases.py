@@ -321,9 +321,10 @@ class Values:
         ]
         url = f"https://{self.site.closed}/in"
         webhook = {"url": url, "secret": WEBHOOK_SECRET, "header": "X-Key: 1"}
+        webhook_cases = each({"url": self.url(), "events": sorted(self.some("app_login", "denial", "login"))})
         return [
             Resource(TARGET, {"app": "gitea", "protocol": "scim"}, {"url": url, "secret": PASSWORD}, scim_cases),
-            Resource(TARGET, {"app": "gitea", "protocol": "webhook"}, webhook, each({"url": self.url()})),
+            Resource(TARGET, {"app": "gitea", "protocol": "webhook"}, webhook, webhook_cases),
         ]
 
     def settings(self) -> list[Resource]:

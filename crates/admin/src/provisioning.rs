@@ -12,17 +12,19 @@ use quorid_api::{
     AccountName, AttributeEdit, Client, Error as ApiError, Read, Reason, Receiver,
     proto::{TestReceiverResponse, control_receiver_request::Control},
 };
-use quorid_directory::{AttributeSyntax, is_same_origin, provisioning::Protocol};
+use quorid_directory::{AttributeSyntax, WEBHOOK_EVENTS, is_same_origin, provisioning::Protocol};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::provisioning::{State, check_secret, normalize_header, webhook_secret};
 use zeroize::Zeroizing;
 
+pub(crate) use self::options::event_types;
 pub use self::{offboarding_calls::task_status, options::ScimOptions};
 use crate::{
     Error, Result,
     model::{
         names::Names,
         requests::{account_update, new_service, replace_or_clear},
+        schema::supports,
     },
 };
 
@@ -40,6 +42,8 @@ pub struct TargetSpec {
     pub address: String,
     /// Only for SCIM.
     pub scim: ScimOptions,
+    /// Only for webhooks: the types of events to send in addition to changes.
+    pub events: Vec<String>,
     /// Whether nothing is sent before an admin resumes it.
     pub paused: bool,
 }
@@ -92,6 +96,7 @@ impl TargetSpec {
         check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
         let header = normalize_header(header).map_err(|why| Error::invalid(why.to_string()))?;
         self.scim.attributes()?;
+        event_types(&self.events)?;
         if client.sso().await?.issuer.is_empty() {
             let why = "SCIM target and webhook secrets are encrypted with the single sign-on keys, but single \
                 sign-on is not set up";
@@ -103,8 +108,7 @@ impl TargetSpec {
             return Ok(Some(self.preview(address)));
         }
         let app = self.app_account();
-        let names = Names::read(client, Read::Stale).await?;
-        let edits = self.edits(&names)?;
+        let edits = self.edits(client).await?;
         client
             .update_account(account_update(app.clone(), edits))
             .await?;
@@ -124,13 +128,18 @@ impl TargetSpec {
     }
 
     /// The edits that store the URL and the options in the app.
-    fn edits(&self, names: &Names) -> Result<Vec<AttributeEdit>> {
+    async fn edits(&self, client: &Client) -> Result<Vec<AttributeEdit>> {
+        let names = Names::read(client, Read::Stale).await?;
         let attribute = names.by_number(self.protocol.url_attribute());
         let mut edits = vec![AttributeEdit::replace(attribute, [self.checked_address()?])];
         if self.protocol == Protocol::Scim {
             for (number, values) in self.scim.attributes()? {
                 edits.push(replace_or_clear(names.by_number(number), values));
             }
+        } else if !self.events.is_empty() || supports(client, WEBHOOK_EVENTS).await? {
+            // Below the attribute's feature level, even clearing it would be rejected.
+            let types = event_types(&self.events)?;
+            edits.push(replace_or_clear(names.by_number(WEBHOOK_EVENTS), types));
         }
         Ok(edits)
     }
@@ -141,6 +150,7 @@ impl TargetSpec {
             app: self.app.clone(),
             protocol: self.protocol.to_string(),
             address,
+            events: self.events.clone(),
             ..Receiver::default()
         }
     }

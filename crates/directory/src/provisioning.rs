@@ -25,6 +25,7 @@ mod options;
 mod rules;
 mod scim;
 pub(crate) mod secret_path;
+mod subscription;
 
 use strum::{Display, IntoStaticStr};
 
@@ -50,6 +51,7 @@ pub use evidence::{Deprovisioning, Observation, SentNames};
 pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;
 pub use scim::{DesiredState, Plan, ScimUser, Scope, Step};
+pub use subscription::Subscription;
 
 /// The protocol over which an app gets changes.
 ///
@@ -188,6 +190,8 @@ pub struct Progress {
     pub shows_by_id: bool,
     /// Whether the target has ever shown a user in a list.
     pub shows_in_lists: bool,
+    /// A webhook's position in the event log, for each value of `webhook_events`.
+    pub subscriptions: Vec<Subscription>,
 }
 
 impl Progress {

@@ -21,6 +21,7 @@ use std::{
 
 use quorid_directory::{
     ChangeRecord, Revision,
+    events::EventId,
     provisioning::{Features, Protocol, TargetId},
 };
 use quorid_runtime::http_client::Client;
@@ -75,6 +76,8 @@ struct News {
     last_urgent: Revision,
     /// Revision of the last request for a deprovisioning status.
     last_status_request: Revision,
+    /// Id of the newest event, if a webhook has subscribed to events.
+    last_event: Option<EventId>,
     is_burst: bool,
 }
 
@@ -177,6 +180,7 @@ impl Dispatcher {
             change_count,
             urgent,
             last_query,
+            last_event,
         } = deliveries.sender_work(term.as_ref().map(|term| term.seen))?;
         // A new Raft term stops all tasks, because another leader may have made progress.
         term.take_if(|term| term.number != number);
@@ -200,6 +204,7 @@ impl Dispatcher {
         news.changes += change_count;
         news.is_burst = term.load.add(change_count);
         news.last_status_request = last_query;
+        news.last_event = last_event;
         for (revision, record) in urgent {
             let record = Arc::new(record);
             news.last_urgent = revision;

@@ -6,8 +6,8 @@
 mod buffer;
 mod search;
 
-pub(crate) use self::search::is_admin;
 pub use self::search::{EventFeedPage, EventQuery, EventSearchPage, VisibleEvent};
+pub(crate) use self::search::{Names, is_admin, removed};
 use crate::DirectoryService;
 
 /// The service's operations for the event log.

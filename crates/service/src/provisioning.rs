@@ -12,6 +12,7 @@ mod receipt;
 mod rechecks;
 mod sending;
 mod status;
+mod webhooks;
 
 use data_encoding::BASE64;
 use quorid_directory::{
@@ -28,6 +29,7 @@ pub use self::{
     receipt::{Answer, Confirmation, DeprovisioningStatus, MarkedDone},
     sending::{Backlog, DecryptedTarget, SenderWork, TargetView},
     status::{FailedItem, State, Status},
+    webhooks::{Pending, WebhookBacklog},
 };
 use crate::{
     AtRevision, Caller, DirectoryService, Issuer, ServiceError, SsoAvailability,
@@ -170,7 +172,7 @@ impl Deliveries<'_> {
             (Control::SetHeader(_), Protocol::Scim) => {
                 return invalid("only webhooks can have a header");
             }
-            (Control::Rewind(to), Protocol::Webhook) => *to = self.last_change_until(*to)?,
+            (Control::Rewind(to), Protocol::Webhook) => *to = self.rewind_point(id, *to)?,
             _ => {}
         }
         // Servers of the previous release cannot check it, and a dry run has not stored the URL.
@@ -311,18 +313,19 @@ impl Deliveries<'_> {
         Ok((principal, target.ok_or_else(|| no_target(protocol))?.id))
     }
 
-    /// Rounds the revision of a rewind down to the last recorded change, so that the field
-    /// `previous` of the next webhook names a real change. If the history has no change that early,
-    /// the result is at most the last revision that was removed from the history.
-    fn last_change_until(self, revision: Revision) -> Result<Revision, Error> {
+    /// Rounds the revision of a rewind down to the last change. A webhook with subscriptions keeps
+    /// the exact revision, because events lie between the changes.
+    fn rewind_point(self, id: TargetId, revision: Revision) -> Result<Revision, Error> {
         let view = self.service.node.read()?;
         let newest = view.revision()?;
         if revision > newest {
             return invalid(format!("the directory is only at revision {newest}"));
         }
-        Ok(view
-            .last_change_until(revision)?
-            .unwrap_or(revision.min(view.changes_floor()?)))
+        let target = view.provisioning_target(&id)?;
+        if target.is_some_and(|target| !target.progress.subscriptions.is_empty()) {
+            return Ok(revision);
+        }
+        Ok(webhooks::last_change_until(&view, revision)?)
     }
 }
 

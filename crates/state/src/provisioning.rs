@@ -13,9 +13,11 @@ use std::{collections::BTreeMap, ops::Range};
 use prost::Message as _;
 use quorid_directory::{
     ObjectId, Revision, Time,
+    events::EventKind,
     provisioning::{
         Control, ControlRequest, CopyChange, CopyState, Destination, Features, Item, Pause,
-        Progress, Protocol, ProvisioningTarget, Recheck, RemoteCopy, Report, SentNames, TargetId,
+        Progress, Protocol, ProvisioningTarget, Recheck, RemoteCopy, Report, SentNames,
+        Subscription, TargetId,
     },
 };
 use quorid_storage::{
@@ -264,7 +266,7 @@ stored_struct! {
         failing_since as failing_since_ms, error, error_time as error_ms, missing_features as lacks,
         is_synchronized, pending_creations as held_creations,
         approved_creations as allowed_creations, restore_revision as restored, shows_by_id,
-        shows_in_lists,
+        shows_in_lists, subscriptions,
     }
 }
 stored_struct! { Item as DeliveredItem, required as "copy.item" { object, group } }
@@ -288,6 +290,15 @@ stored_struct! { Destination as Destination { url, token_url } }
 
 stored! {
     Features as u32: |features| features.0, |field| Ok(Self(field));
+    Subscription as proto::WebhookSubscription:
+        |subscription| proto::WebhookSubscription {
+            kind: subscription.kind.as_str().to_owned(),
+            cursor: subscription.cursor.store(),
+        },
+        |field| Ok(Self {
+            kind: EventKind::parse(&field.kind).ok_or_else(|| missing("subscription.kind"))?,
+            cursor: load(field.cursor)?,
+        });
     Box<Report> as proto::DeliveryReport: |report| Report::store(report), |field| Ok(Self::new(load(field)?));
 }
 

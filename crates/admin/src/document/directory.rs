@@ -50,6 +50,7 @@ const SET_ELSEWHERE: [&str; 23] = [
     "scim_client_id",
     "scim_scope",
     "webhook_address",
+    "webhook_events",
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

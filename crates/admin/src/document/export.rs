@@ -6,7 +6,7 @@ use quorid_api::{Attribute, Client, Read, Setting};
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, ROLE, SCIM_ADOPTS,
     SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS,
-    SCIM_USER_NAME, Schema, SiteText, is_true, provisioning::Protocol,
+    SCIM_USER_NAME, Schema, SiteText, WEBHOOK_EVENTS, is_true, provisioning::Protocol,
 };
 
 use super::{
@@ -265,6 +265,7 @@ fn targets(directory: &Directory, app: &StoredObject) -> impl Iterator<Item = Re
     scim.into_iter()
         .chain(address(Protocol::Webhook).map(|address| ReceiverEntry {
             webhook: Some(address),
+            events: values(WEBHOOK_EVENTS),
             ..entry()
         }))
 }

@@ -151,6 +151,9 @@ pub struct ReceiverEntry {
     pub scim: Option<String>,
     /// URL that gets every change.
     pub webhook: Option<String>,
+    /// Types of events that the webhook also gets, such as login.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<String>,
     /// File with the SCIM token, or with the secret for webhooks. Without one, the stored secret stays.
     pub secret_file: Option<PathBuf>,
     /// Whether the app's users and groups with equal names are taken over.

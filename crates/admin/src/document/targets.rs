@@ -5,7 +5,7 @@
 use quorid_api::{
     AccountName, Client, Password, Receiver, proto::control_receiver_request::Control,
 };
-use quorid_directory::{Schema, WEBHOOK_ADDRESS, provisioning::Protocol};
+use quorid_directory::{Schema, WEBHOOK_ADDRESS, WEBHOOK_EVENTS, provisioning::Protocol};
 use quorid_service::{
     provisioning::{check_secret, normalize_header},
     secret_fingerprint,
@@ -20,7 +20,7 @@ use super::{
 use crate::{
     Change, Error, Result,
     model::names::builtin_row,
-    provisioning::{ScimOptions, keeps_credential},
+    provisioning::{ScimOptions, event_types, keeps_credential},
 };
 
 /// A target that is added, changed or removed.
@@ -61,7 +61,11 @@ impl Step {
         };
         let (protocol, address) = endpoint(entry, &options)?;
         let schema = &directory.schema;
-        let app = object(schema, &entry.app, place, protocol, Some(address), &options)?;
+        let mut app = object(schema, &entry.app, place, protocol, Some(address), &options)?;
+        if protocol == Protocol::Webhook {
+            let types = event_types(&entry.events).map_err(|error| Error::input(error.message))?;
+            app.set(builtin_row(schema, WEBHOOK_EVENTS), &types)?;
+        }
         let stored = targets.iter().find(|target| {
             target.app.eq_ignore_ascii_case(&entry.app) && target.protocol == protocol.as_str()
         });
@@ -154,11 +158,14 @@ fn endpoint<'a>(entry: &'a ReceiverEntry, options: &ScimOptions) -> Result<(Prot
             if entry.header_file.is_some() {
                 return Err(Error::input("header_file applies only to webhooks"));
             }
+            if !entry.events.is_empty() {
+                return Err(Error::input("events applies only to webhooks"));
+            }
             Ok((Protocol::Scim, address))
         }
         (None, Some(address)) if !has_adopt_or_delete => {
             if *options != ScimOptions::default() {
-                let why = "a webhook takes only secret_file and header_file";
+                let why = "a webhook takes only secret_file, header_file and events";
                 return Err(Error::input(why));
             }
             Ok((Protocol::Webhook, address))

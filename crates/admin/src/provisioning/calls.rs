@@ -9,7 +9,7 @@ use quorid_api::proto::{
 };
 use quorid_directory::{
     DirectoryObject, Revision, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES,
-    SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME,
+    SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, WEBHOOK_EVENTS,
     provisioning::{Control, Destination, Features, Protocol},
 };
 use quorid_outbound::provisioning::Findings;
@@ -177,7 +177,14 @@ fn target(status: Status) -> proto::Receiver {
         retry_time: Some(timestamp(item.retry)),
     };
     let is_scim = status.id.protocol == Protocol::Scim;
+    let events = if is_scim {
+        Vec::new()
+    } else {
+        let events = status.account.texts(WEBHOOK_EVENTS);
+        events.map(str::to_owned).collect()
+    };
     proto::Receiver {
+        events,
         options: is_scim.then(|| options(&status.account)),
         explanation: status.explanation(),
         etag: status.account.version.etag(),

@@ -1,8 +1,8 @@
-//! The options of a SCIM target, shared by the API, files and the console.
+//! The options of a target, shared by the API, files and the console.
 
 use quorid_directory::{
     AttributeNumber, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS,
-    SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, Schema,
+    SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, Schema, WEBHOOK_EVENTS,
     provisioning::{Feature, UserName},
 };
 use quorid_presets::SCIM_PRESETS;
@@ -82,6 +82,12 @@ impl ScimOptions {
     }
 }
 
+/// Checks the types of events that a webhook subscribes to, and returns them as they are stored.
+pub(crate) fn event_types(names: &[String]) -> Result<Vec<String>> {
+    let (_, values) = attribute(WEBHOOK_EVENTS, names.iter().map(String::as_str))?;
+    Ok(values)
+}
+
 fn stored_user_name(name: &str) -> &str {
     let found = USER_NAMES.iter().find(|(standard, _)| *standard == name);
     found.map_or(name, |&(_, stored)| stored)
@@ -114,6 +120,7 @@ fn attribute<'a>(
 #[cfg(test)]
 mod tests {
     use quorid_api::proto::CreateTargetRequest;
+    use quorid_directory::events::EventKind;
 
     use super::*;
     use crate::json::shape::Object;
@@ -126,5 +133,14 @@ mod tests {
             ui.expect("a flag").choice,
             SCIM_PRESETS.map(|preset| preset.name)
         );
+    }
+
+    #[test]
+    fn the_api_offers_every_type_of_events_but_changes() {
+        let target = Object::for_message::<quorid_api::Receiver>();
+        let ui = target.field("events").and_then(|field| field.ui.clone());
+        let offered = event_types(&ui.expect("a flag").choice).expect("valid types");
+        assert_eq!(offered.len(), EventKind::ALL.len() - 1);
+        assert!(event_types(&["change".to_owned()]).is_err());
     }
 }

@@ -99,7 +99,7 @@ impl Call<'_> {
         let secret = Zeroizing::new(request.secret);
         let spec = spec(&target, None, &merged.header)?;
         let client = self.client();
-        let edits = spec.edits(&Names::read(&client, Read::Stale).await?)?;
+        let edits = spec.edits(&client).await?;
         let sets_header = spec.protocol == Protocol::Webhook
             && mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "header"));
         // Validate the credentials now, so that a rejected request changes nothing.
@@ -342,11 +342,18 @@ fn spec(target: &Receiver, preset: Option<String>, header: &str) -> Result<Targe
             "only webhooks can have a header",
         ));
     }
+    if protocol == Protocol::Scim && !target.events.is_empty() {
+        return Err(CallError::invalid_setting(
+            "protocol",
+            "only webhooks can subscribe to events",
+        ));
+    }
     Ok(TargetSpec {
         app: target.app.clone(),
         protocol,
         address: target.address.clone(),
         scim,
+        events: target.events.clone(),
         paused: false,
     })
 }

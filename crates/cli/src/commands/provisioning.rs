@@ -31,9 +31,10 @@ Examples:
   quorid provisioning create wiki --scim https://wiki.example.org/scim/v2 --secret-file token --adopt --paused
   quorid provisioning create chat --preset zulip --scim https://chat.example.org/scim/v2 --secret-file token
   quorid provisioning create audit --webhook https://audit.example.org/hook  prints the secret once
+  quorid provisioning create siem --webhook https://siem.example.org/hook --event login --event app_login
 
 A SCIM target receives all users who have access to the app, and the groups that grant that access. A webhook receives
-every directory change.";
+every directory change, and the events that it subscribes to.";
 
 const MODIFY_EXAMPLES: &str = "\
 Examples:

@@ -252,7 +252,7 @@ fn add_events<V: StateView>(
     {
         events.extend(follow_validity(record, changed));
         events.extend(delegation::follow(view, record, changed)?);
-        events.extend(follow_addresses(view, revision, record)?);
+        events.extend(follow_addresses(view, revision, record, changed)?);
         events.extend(follow_departure(view, revision, record, changed, events)?);
         events.extend(follow_rename(view, record, events)?);
         follow_destinations(view, revision, record, events)?;

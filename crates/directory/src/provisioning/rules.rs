@@ -22,23 +22,30 @@ use crate::{
         rejection::Rejection,
         view::StateView,
     },
+    events::EventId,
     history::change_record::ChangeRecord,
-    model::{Revision, Time},
+    model::{Revision, Time, object::DirectoryObject, schema::WEBHOOK_EVENTS},
     permissions::Action,
 };
 
 /// The events that add, restart or remove the targets of an app if the change in `record` has set,
-/// replaced or removed its SCIM or webhook URL.
+/// replaced or removed its SCIM or webhook URL, or its webhook's subscriptions. `app` is the object
+/// after the change.
 pub(crate) fn follow_addresses<V: StateView>(
     view: &V,
     revision: Revision,
     record: &ChangeRecord,
+    app: &DirectoryObject,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let mut events = Vec::new();
     for protocol in Protocol::ALL {
-        let Some(address) = record.attributes.get(&protocol.url_attribute()) else {
+        let url_change = record.attributes.get(&protocol.url_attribute());
+        let changes_subscriptions = protocol == Protocol::Webhook
+            && record.attributes.contains_key(&WEBHOOK_EVENTS)
+            && app.has(protocol.url_attribute());
+        if url_change.is_none() && !changes_subscriptions {
             continue;
-        };
+        }
         let id = TargetId {
             app: record.id,
             protocol,
@@ -49,12 +56,12 @@ pub(crate) fn follow_addresses<V: StateView>(
             let forget = DueTask::ForgetCopies(stored.added_revision).at(record.stamp.time);
             events.push(StateChangeEvent::DeadlineStored(forget));
         }
-        if address.after.is_empty() {
+        if url_change.is_some_and(|url| url.after.is_empty()) {
             events.push(StateChangeEvent::TargetRemoved(id));
             continue;
         }
         let new = ProvisioningTarget::new(id, revision);
-        let target = match (protocol, stored) {
+        let mut target = match (protocol, stored) {
             (_, None) => new,
             // Webhooks continue at the new URL, from the same cursor.
             (Protocol::Webhook, Some(stored)) => ProvisioningTarget {
@@ -70,6 +77,9 @@ pub(crate) fn follow_addresses<V: StateView>(
                 ..new
             },
         };
+        if protocol == Protocol::Webhook {
+            target.progress.subscribe(app, revision);
+        }
         events.push(StateChangeEvent::TargetStored(Box::new(target)));
     }
     Ok(events)
@@ -150,6 +160,9 @@ fn rewind(progress: &mut Progress, to: Revision) {
         progress.lost_until = progress.lost_after;
     }
     progress.cursor = to;
+    for subscription in &mut progress.subscriptions {
+        subscription.cursor = EventId::end_of(to);
+    }
 }
 
 impl<V: StateView> OperationExecution<'_, V> {

@@ -47,6 +47,7 @@ mod sources;
 mod spellings;
 mod sso;
 mod staged;
+mod subscriptions;
 mod support;
 mod suspended;
 mod timed_members;

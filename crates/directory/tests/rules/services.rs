@@ -11,7 +11,7 @@ use quorid_directory::{
     provisioning::{Control, ControlRequest, Destination, Protocol, TargetId},
 };
 
-fn create_service(id: u8, name: &str) -> Operation {
+pub(crate) fn create_service(id: u8, name: &str) -> Operation {
     Operation::Create {
         id: account_id(id),
         kind: ObjectKind::Service,

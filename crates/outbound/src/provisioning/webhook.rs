@@ -1,5 +1,5 @@
-//! Sends every change to an endpoint, in order, by Standard Webhooks. A failure blocks all later
-//! messages.
+//! Sends every change and the subscribed events to an endpoint, in order, by Standard Webhooks. A
+//! failure blocks all later messages.
 //!
 //! The *cursor* is the revision up to which the endpoint has received the changes. A change is
 //! *urgent* if it may take access away. A *burst* is a period with many changes, such as an import.
@@ -14,10 +14,13 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use http::{Request, StatusCode, header};
 use quorid_directory::{PlantedBug, Time, is_planted};
-use quorid_runtime::http_client::{Client, Session};
+use quorid_runtime::{
+    http_client::{Client, Session},
+    turns::{SEARCHES, turn},
+};
 use quorid_service::{
     DirectoryService,
-    provisioning::{Backlog, DecryptedTarget, webhook_key},
+    provisioning::{DecryptedTarget, Pending, WebhookBacklog, webhook_key},
 };
 use sha2::Sha256;
 use tracing::warn;
@@ -29,7 +32,7 @@ use super::{
     worker::{Stop, Worker},
 };
 
-/// Maximum number of changes that are sent after one confirmation of the leadership.
+/// Maximum number of changes, and of events, that follow one confirmation of the leadership.
 const PAGE: usize = 64;
 /// Longest wait for a new change before the history is read again.
 const IDLE: Duration = Duration::from_secs(60);
@@ -42,10 +45,13 @@ pub(super) async fn run(
     let mut session = client.session();
     loop {
         worker.wait_after_failure().await?;
-        let messages = next_messages(&worker)?;
-        if messages.is_empty() {
+        let Some(messages) = next_messages(&mut worker)? else {
             worker.report_if_due().await?;
             worker.idle(IDLE).await;
+            continue;
+        };
+        if messages.is_empty() {
+            turn(&SEARCHES, None).await;
             continue;
         }
         worker.service.deliveries().confirm_leader().await?;
@@ -71,46 +77,76 @@ pub(super) async fn run(
     }
 }
 
-/// The messages for the next changes after the cursor, or a single gap message if the history no
-/// longer has them.
-fn next_messages(worker: &Worker) -> Result<Vec<Message>, Stop> {
+/// Renders the next part of the backlog. Returns `None` if the backlog is empty, and no messages if
+/// the search for events has to continue.
+fn next_messages(worker: &mut Worker) -> Result<Option<Vec<Message>>, Stop> {
     let view = worker.view()?;
-    let mut previous = worker.progress.cursor;
-    let changes = match view.backlog(previous, PAGE)? {
-        Backlog::Lost(floor) => return Ok(vec![Message::gap(previous, floor, view.now)]),
-        Backlog::Changes(changes) => changes,
+    let pending = match view.webhook_backlog(&worker.progress, PAGE)? {
+        WebhookBacklog::Pending(pending) => pending,
+        WebhookBacklog::Searching(read_until) => {
+            worker.skip_events(read_until);
+            return Ok(Some(Vec::new()));
+        }
+        WebhookBacklog::Empty(read_until) => {
+            if let Some(read_until) = read_until {
+                worker.skip_events(read_until);
+            }
+            return Ok(None);
+        }
     };
+    let mut previous = view.previous_change(worker.progress.cursor)?;
     let mut messages = Vec::new();
-    for (revision, mut record) in changes {
-        record.hide_secret_path();
-        messages.push(Message::change(
-            previous,
-            &view.with_names(revision, record)?,
-        ));
-        previous = revision;
+    for item in pending {
+        match item {
+            Pending::Change(revision, mut record) => {
+                record.hide_secret_path();
+                let change = view.with_names(revision, *record)?;
+                messages.push(Message::change(previous, &change));
+                previous = revision;
+            }
+            Pending::LostChanges(floor) => messages.push(Message::gap(previous, floor, view.now)),
+            Pending::Event(event) => messages.push(Message::event(&event)),
+            Pending::LostEvents(gap) => messages.push(Message::event_gap(&gap)),
+        }
     }
-    Ok(messages)
+    Ok(Some(messages))
 }
 
 /// Records that the endpoint has accepted `message`.
 async fn advance_cursor(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
-    let after = worker.progress.cursor;
-    let until = message.revision;
     worker.succeed();
-    if message.kind == Kind::Gap {
-        worker.progress.skip_to(until);
-        let app = &worker.app;
-        warn!(
-            event = "webhooks_lost",
-            app,
-            "{app} missed the changes after revision {after} up to {until}: they are no longer in \
-             the history"
-        );
+    let app = &worker.app;
+    let progress = &mut worker.progress;
+    match message.kind {
+        Kind::Change(revision) | Kind::Urgent(revision) => {
+            progress.cursor = revision;
+            progress.pass_events_before(revision);
+        }
+        Kind::Gap(until) => {
+            let after = progress.cursor;
+            progress.skip_to(until);
+            warn!(
+                event = "webhooks_lost",
+                app,
+                "{app} missed the changes after revision {after} up to {until}: they are no longer \
+                 in the history"
+            );
+        }
+        Kind::Event(id) => progress.pass_events(id),
+        Kind::EventGap(until) => {
+            progress.pass_events(until);
+            warn!(
+                event = "webhooks_lost",
+                app, "{app} may have missed events up to {until}: they are no longer in the log"
+            );
+        }
+        Kind::Test => {}
     }
-    worker.progress.cursor = until;
     // Somebody may be waiting for the deprovisioning status after an urgent change. If there are
     // several, reporting the last one is enough.
-    if message.kind == Kind::Urgent && until >= worker.news().last_urgent {
+    if let Kind::Urgent(revision) = message.kind
+        && revision >= worker.news().last_urgent
+    {
         // Stores only the progress: webhooks have no copies of objects to report.
         return worker.report(Vec::new()).await;
     }

@@ -10,6 +10,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorid_directory::{
     Revision, Time,
+    events::EventId,
     provisioning::{CopyChange, Progress, Report, TargetId},
 };
 use quorid_service::{
@@ -30,6 +31,8 @@ use crate::backoff;
 
 /// Shortest time between two reports that only move the cursor.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// Additional time before a report that only passes events which the webhook does not get.
+const SKIP_REPORT_DELAY: Duration = Duration::from_secs(60);
 /// Pause of a target after its first failure, and the longest one.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
@@ -64,6 +67,8 @@ pub(super) struct Worker {
     stored_progress: Progress,
     /// Earliest time for the next report that only moves the cursor.
     next_report_at: Instant,
+    /// Time after `next_report_at` for which the unreported progress can wait.
+    report_delay: Duration,
     news: watch::Receiver<News>,
     /// Number of consecutive failures of the whole target.
     failures: u32,
@@ -94,6 +99,7 @@ impl Worker {
                 stored_revision: view.target.revision,
                 stored_progress: view.target.progress,
                 next_report_at: Instant::now(),
+                report_delay: Duration::ZERO,
                 failures: 0,
                 paused_until: Instant::now(),
                 retry_after_until: Instant::now(),
@@ -155,9 +161,22 @@ impl Worker {
         self.progress != self.stored_progress
     }
 
+    fn report_due_at(&self) -> Instant {
+        self.next_report_at + self.report_delay
+    }
+
+    /// Moves a webhook's cursors over events that it does not get. That is stored rarely, because
+    /// it only keeps the next leader from mistaking their removal for a gap.
+    pub(super) fn skip_events(&mut self, until: EventId) {
+        if !self.has_unreported_progress() {
+            self.report_delay = SKIP_REPORT_DELAY;
+        }
+        self.progress.pass_events(until);
+    }
+
     /// Stores the progress if it has changed, and the last report is old enough.
     pub(super) async fn report_if_due(&mut self) -> Result<(), Stop> {
-        if self.has_unreported_progress() && self.next_report_at <= Instant::now() {
+        if self.has_unreported_progress() && self.report_due_at() <= Instant::now() {
             self.report(Vec::new()).await?;
         }
         Ok(())
@@ -166,6 +185,7 @@ impl Worker {
     /// Records that the target has answered as it should.
     pub(super) fn succeed(&mut self) {
         self.failures = 0;
+        self.report_delay = Duration::ZERO;
         if self.progress.failing_since.take().is_some() {
             let app = &self.app;
             let protocol = self.id.protocol.as_str();
@@ -248,7 +268,7 @@ impl Worker {
     pub(super) async fn idle(&mut self, longest: Duration) {
         let mut until = Instant::now() + longest;
         if self.has_unreported_progress() {
-            until = until.min(self.next_report_at);
+            until = until.min(self.report_due_at());
         }
         if let Ok(Err(_closed)) = timeout_at(until, self.news.changed()).await {
             // The dispatcher has ended the term, and is about to stop this task.

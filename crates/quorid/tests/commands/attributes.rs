@@ -102,6 +102,7 @@ pub(crate) fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::TokenFormat => ["keycloak", "keycloak"],
             OauthSyntax::Verbatim => ["Orders, All", "a=b"],
             OauthSyntax::AcrLevel => ["gold=mfa:300", "urn:level:3=phr"],
+            OauthSyntax::EventType => ["app_login", "login"],
             OauthSyntax::Link => panic!("no client sets a link"),
         },
     };

@@ -61,3 +61,4 @@ mod tokens;
 mod unread;
 mod verbs;
 mod webhook_addresses;
+mod webhook_events;

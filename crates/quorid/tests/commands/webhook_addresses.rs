@@ -10,7 +10,7 @@ use crate::directory::{CliTestCluster, testbed};
 
 const SECRET: &str = "0pen5esame";
 
-fn run(directory: &CliTestCluster, command: &str) -> String {
+pub(crate) fn run(directory: &CliTestCluster, command: &str) -> String {
     directory.succeed(&command.split(' ').collect::<Vec<_>>())
 }
 
@@ -21,7 +21,7 @@ fn run_as(directory: &CliTestCluster, name: &str, command: &str) -> String {
 }
 
 /// Starts a server with `olga`, an admin, `mona`, a user manager, and `ben` of the help desk.
-async fn start(access: &str) -> CliTestCluster {
+pub(crate) async fn start(access: &str) -> CliTestCluster {
     let cluster = testbed().servers(1).setting("access", access);
     let cluster = cluster.start().await.expect("a cluster");
     let directory = CliTestCluster { cluster };

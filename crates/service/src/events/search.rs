@@ -295,7 +295,7 @@ impl Permit {
 }
 
 /// The gap for events that retention has removed before a reader got them.
-fn removed(view: &ReadView, now: Time) -> Result<Event, Fault> {
+pub(crate) fn removed(view: &ReadView, now: Time) -> Result<Event, Fault> {
     let time = view.event_log()?.oldest.unwrap_or(now);
     Ok(Event {
         count: 0,

@@ -9,12 +9,13 @@ use std::str::FromStr;
 
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
+    events::EventId,
     provisioning::{CopyState, DesiredState, Protocol, Step, TargetId},
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_storage::Fault;
 
-use super::{Backlog, Deliveries, Error, TargetView, no_target};
+use super::{Deliveries, Error, Pending, TargetView, WebhookBacklog, no_target};
 use crate::{AtRevision, Caller, model::objects::or_rejected};
 
 /// Number of objects that are compared before other searches get a turn.
@@ -39,9 +40,10 @@ pub struct Intention {
     /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`,
     /// `remove_member`, and for webhooks `send` or `gap`. In the list of namesakes, it is `exists`.
     pub action: &'static str,
-    /// Name of the user or group.
+    /// Name of the user or group, or the type of an event.
     pub name: String,
-    /// Name of a membership's group, the revision of a webhook, or the target's id of a namesake.
+    /// Name of a membership's group, the revision or event id of a webhook, or the target's id of a
+    /// namesake.
     pub detail: String,
 }
 
@@ -69,7 +71,7 @@ impl Deliveries<'_> {
                 view.preview_scim(caller, after, lists_namesakes).await?
             }
             Protocol::Webhook if lists_namesakes => Preview::default(),
-            Protocol::Webhook => view.preview_webhooks(parse_page_token(after)?)?,
+            Protocol::Webhook => view.preview_webhooks(after)?,
         };
         Ok(AtRevision::read_from(&view.view, preview)?)
     }
@@ -167,28 +169,45 @@ impl TargetView {
         }
     }
 
-    fn preview_webhooks(&self, after: Option<u64>) -> Result<Preview, Fault> {
-        let intention = |action, name: &str, revision: Revision| Intention {
-            action,
-            name: name.to_owned(),
-            detail: revision.to_string(),
-        };
-        let cursor = after.map_or(self.target.progress.cursor, Revision);
-        let mut intentions = Vec::new();
-        match self.backlog(cursor, PAGE_SIZE)? {
-            Backlog::Lost(floor) => intentions.push(intention("gap", "", floor)),
-            Backlog::Changes(changes) => {
-                for (revision, record) in changes {
-                    let name = record.object().map_or("", |change| &change.name);
-                    intentions.push(intention("send", name, revision));
+    fn preview_webhooks(&self, after: &str) -> Result<Preview, Error> {
+        let mut progress = self.target.progress.clone();
+        if let Ok(id) = after.parse::<EventId>() {
+            // A change precedes the events of its revision.
+            progress.cursor = progress.cursor.max(id.revision);
+            progress.pass_events(id);
+        } else if let Some(revision) = parse_page_token(after)?.map(Revision) {
+            progress.cursor = revision;
+            progress.pass_events_before(revision);
+        }
+        let mut preview = Preview::default();
+        match self.webhook_backlog(&progress, PAGE_SIZE)? {
+            WebhookBacklog::Pending(pending) => {
+                preview.intentions.extend(pending.iter().map(intention));
+                // `detail` is the position, so the next page continues after the last one.
+                if let Some(last) = preview.intentions.last() {
+                    preview.next.clone_from(&last.detail);
                 }
             }
+            WebhookBacklog::Searching(read_until) => preview.next = read_until.to_string(),
+            WebhookBacklog::Empty(_) => {}
         }
-        // `detail` is the revision, so the next page continues after the last one.
-        let next = intentions
-            .last()
-            .map(|intention| intention.detail.clone())
-            .unwrap_or_default();
-        Ok(Preview { intentions, next })
+        Ok(preview)
+    }
+}
+
+fn intention(pending: &Pending) -> Intention {
+    let (action, name, detail) = match pending {
+        Pending::Change(revision, record) => {
+            let name = record.object().map_or("", |change| &change.name);
+            ("send", name, revision.to_string())
+        }
+        Pending::LostChanges(floor) => ("gap", "", floor.to_string()),
+        Pending::Event(event) => ("send", event.event.kind.as_str(), event.id.to_string()),
+        Pending::LostEvents(gap) => ("gap", "", gap.id.to_string()),
+    };
+    Intention {
+        action,
+        name: name.to_owned(),
+        detail,
     }
 }

@@ -13,6 +13,7 @@ use std::{collections::BTreeSet, time::Duration};
 use quorid_directory::{
     ChangeRecord, DirectoryObject, HistoryRecord, LOGIN_NAME, MAIL, ObjectId, ObjectKind,
     ObjectView as _, Operation, Revision, StateView as _, Time,
+    events::EventId,
     provisioning::{
         Consequences, Item, Options, Plan, ProvisioningTarget, RemoteCopy, Report, Scope, TargetId,
         expired_members, is_urgent,
@@ -88,6 +89,8 @@ pub struct SenderWork {
     pub urgent: Vec<(Revision, ChangeRecord)>,
     /// Revision of the last request to query a target for a deprovisioning status.
     pub last_query: Revision,
+    /// Id of the newest event; `None` unless a running webhook has subscribed to events.
+    pub last_event: Option<EventId>,
 }
 
 impl Deliveries<'_> {
@@ -106,6 +109,7 @@ impl Deliveries<'_> {
             change_count: 0,
             urgent: Vec::new(),
             last_query: Revision(0),
+            last_event: None,
         };
         for target_view in self.views(&view)? {
             if target_view.stopped().is_none() {
@@ -113,6 +117,10 @@ impl Deliveries<'_> {
                 work.targets
                     .push((target.id, target.admin_revision.max(app.version)));
                 work.last_query = work.last_query.max(target.recheck_revision);
+                if !target.progress.subscriptions.is_empty() {
+                    let (_, last) = view.event_ids()?;
+                    work.last_event = Some(last);
+                }
             }
         }
         if work.targets.is_empty() {

@@ -48,7 +48,7 @@ pub struct Status {
     pub namesakes: u64,
     /// Summary of the target's state.
     pub state: State,
-    /// Age of the oldest pending change, or how long requests have been failing, in ms.
+    /// Age of the oldest pending change or event, or how long requests have been failing, in ms.
     pub lag_ms: u64,
     /// Cursor, counts of changes that await approval, and last error.
     pub progress: Progress,
@@ -236,6 +236,9 @@ impl TargetView {
             lag_start = lag_start.min(record.stamp().time);
             Ok(false)
         })?;
+        if let Some(time) = self.next_event_time()? {
+            lag_start = lag_start.min(time);
+        }
         let lag_ms = self.now.0.saturating_sub(lag_start.0);
         let is_held = progress.pending_deactivations > progress.approved_deactivations
             || progress.pending_creations > progress.approved_creations;

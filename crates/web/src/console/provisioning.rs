@@ -9,7 +9,9 @@ pub(super) mod offboardings;
 pub(super) mod receipt;
 
 use quorid_admin::provisioning::{ScimOptions, TargetSpec};
-use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, provisioning::Protocol};
+use quorid_directory::{
+    ObjectId, ObjectKind, ObjectSelector, WEBHOOK_EVENTS, provisioning::Protocol,
+};
 use quorid_presets::SCIM_PRESETS;
 use quorid_service::{
     ServiceError,
@@ -117,6 +119,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (TargetSpec, Page) {
             brake_creation: true,
             ..ScimOptions::default()
         },
+        events: Vec::new(),
         paused: false,
     };
     let (title, lead, app_help, address_help) = match protocol {
@@ -147,6 +150,11 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (TargetSpec, Page) {
         bind_preset(&mut form, &mut spec.scim);
     } else {
         form.add(header_field());
+        form.words("events", "Events", &mut spec.events).help(
+            "Event types to send in addition to changes, separated by spaces: login, app_login, \
+            token, denial, admin_action, admin_added, check_failed, check_recovered or gap. Events \
+            cover all users and apps, and include IP addresses.",
+        );
     }
     form.flag("paused", "Start paused", &mut spec.paused)
         .help("Lets you review a dry run before anything is sent.");
@@ -288,6 +296,10 @@ fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
             );
         }
     } else {
+        let events: Vec<_> = status.account.texts(WEBHOOK_EVENTS).collect();
+        if !events.is_empty() {
+            section = section.fact("Events", events.join(", "));
+        }
         let help = "Provisioning continues from this revision: later changes are sent again, and earlier ones are \
             skipped.";
         section = section.form(

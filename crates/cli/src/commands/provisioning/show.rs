@@ -45,6 +45,7 @@ fn describe(target: &Receiver) -> String {
     }
     let unsupported: Vec<_> = target.lacks.iter().map(|feature| &*feature.name).collect();
     rows.push("unsupported", &unsupported.join(", "));
+    rows.push("events", &target.events.join(", "));
     rows.push_if(target.has_header, "header", "is set");
     // Deactivations (`held`) and creations that await an admin's approval.
     let total = target.held + target.held_creations;

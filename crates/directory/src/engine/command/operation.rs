@@ -531,6 +531,7 @@ impl Operation {
                 let mut levels = changes.iter().map(|change| change.setting().level());
                 is_new = levels.any(|level| level > FeatureLevel::OLDEST_SERVED);
             }
+            Self::ReportDeliveries(report) => is_new = !report.progress.subscriptions.is_empty(),
             Self::RecordRequest(_) | Self::Events(_) => is_new = true,
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }
@@ -546,7 +547,6 @@ impl Operation {
             | Self::ChangeSourceMembers(_)
             | Self::Join(_)
             | Self::RunDueTask
-            | Self::ReportDeliveries(_)
             | Self::RecheckTargets(_)
             | Self::MarkDone(_)
             | Self::Revoke(_)

@@ -402,6 +402,9 @@ attributes! {
     SOURCE_ATTRIBUTES = sync_state(137, "source_attributes", 8192);
     /// Lists the LDAP replicas which have reported a loss of access.
     SOURCE_REVOCATIONS = sync_state(138, "source_revocations", 512);
+    /// The types of events that an app's webhook gets in addition to changes.
+    WEBHOOK_EVENTS = target_row(139, "webhook_events", Oauth(OauthSyntax::EventType))
+        .values_max(16).level(FeatureLevel::EVENTS);
 }
 
 /// An attribute in which syncs keep their state for an account or a group. Only staff read it.

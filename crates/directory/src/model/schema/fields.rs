@@ -186,6 +186,8 @@ const FIELDS: &[Field] = {
         field(Provisioning, "scim_client_id", "SCIM client ID"),
         field(Provisioning, "scim_scope", "SCIM scopes"),
         field(Provisioning, "webhook_address", "Webhook URL"),
+        field(Provisioning, "webhook_events", "Webhook events")
+            .hint("Event types that the webhook also receives, such as login. One per line."),
         field(Provider, "provider_issuer", "Issuer URL"),
         field(Provider, "provider_preset", "Preset"),
         field(Provider, "provider_client_id", "Client ID"),

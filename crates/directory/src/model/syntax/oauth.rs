@@ -15,7 +15,7 @@ use crate::{
         client::{Flow, KEYCLOAK},
     },
     model::{name::Username, schema::Schema},
-    provisioning::{Feature, UserName},
+    provisioning::{Feature, Subscription, UserName},
 };
 
 // Descriptions of valid values, which follow "expected" in error messages.
@@ -34,6 +34,8 @@ const FLOW: &str =
     "authorization_code, refresh_token, device_code, client_credentials or token_exchange";
 const SCIM_FEATURE: &str = "groups, patch, put, read, external_id_filter, name_filter, mail_filter, active_path, \
     user_paths, group_path, pathless_patch, member_filter or member_list";
+const EVENT_TYPE: &str = "login, app_login, token, denial, admin_action, admin_added, check_failed, \
+    check_recovered or gap";
 const ACR_LEVEL: &str = "a name, `=`, and pwd, mfa or phr, optionally with the maximum age of the login in seconds, \
     such as gold=mfa:300. The name must not be a built-in one";
 const CLIENT_ID: &str = "a client ID of ASCII characters without spaces";
@@ -141,6 +143,8 @@ pub enum OauthSyntax {
     Verbatim,
     /// A [`Level`] of authentication.
     AcrLevel,
+    /// A type of events that a webhook can have a [`Subscription`] to.
+    EventType,
 }
 
 impl OauthSyntax {
@@ -152,7 +156,11 @@ impl OauthSyntax {
             | Self::ScimUserName
             | Self::TokenFormat
             | Self::RefreshLifetime => 16,
-            Self::Scope | Self::Flow | Self::ScimFeature | Self::ProviderQuirk => 64,
+            Self::Scope
+            | Self::Flow
+            | Self::ScimFeature
+            | Self::ProviderQuirk
+            | Self::EventType => 64,
             Self::ApiAddress
             | Self::Grant
             | Self::Claim
@@ -212,6 +220,7 @@ impl OauthSyntax {
                 Ok(name.to_owned())
             }
             Self::ScimFeature => accept_if(text.parse::<Feature>().is_ok(), SCIM_FEATURE),
+            Self::EventType => accept_if(Subscription::parse_kind(text).is_some(), EVENT_TYPE),
             Self::SamlConsumer => saml_consumer(text),
             Self::SamlScope => {
                 let is_domain = text.starts_with(|c: char| c.is_ascii_alphanumeric())

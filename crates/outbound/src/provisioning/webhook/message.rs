@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{
     AttributeValue, ChangeRecord, DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectKind,
-    PasswordEffect, Revision, Time, provisioning::is_urgent,
+    PasswordEffect, Revision, Time,
+    events::{EventId, Interface, LoginFailure, LoginWay},
+    provisioning::is_urgent,
 };
-use quorid_service::VisibleChange;
+use quorid_service::{VisibleChange, VisibleEvent};
 use serde_json::{Map, Value, json};
 
 /// Maximum size of a body. Express takes 100 KiB by default, and a refused message blocks all later
@@ -26,19 +28,22 @@ const LISTS: [&str; 6] = [
 pub(super) struct Message {
     /// The part of the header `webhook-id` that is unique within the cluster.
     pub(super) id: String,
-    /// The revision up to which the endpoint has all changes once it accepts this message.
-    pub(super) revision: Revision,
     pub(super) kind: Kind,
     pub(super) body: String,
 }
 
+/// The subject of a message, with the position that the endpoint reaches by accepting it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    Ordinary,
+    Change(Revision),
     /// A change that may have taken access away.
-    Urgent,
+    Urgent(Revision),
     /// The history no longer has some changes.
-    Gap,
+    Gap(Revision),
+    Event(EventId),
+    /// The event log no longer has some events.
+    EventGap(EventId),
+    Test,
 }
 
 impl Message {
@@ -55,13 +60,12 @@ impl Message {
         data["actor"] = stamp.author().into();
         data["actor_login_name"] = change.actor.as_str().into();
         let kind = if change.record.object().is_some_and(is_urgent) {
-            Kind::Urgent
+            Kind::Urgent(change.revision)
         } else {
-            Kind::Ordinary
+            Kind::Change(change.revision)
         };
         Self {
             id: change.revision.to_string(),
-            revision: change.revision,
             kind,
             body: chained_body(&event_type, stamp.time, previous, change.revision, data),
         }
@@ -71,9 +75,33 @@ impl Message {
     pub(super) fn gap(previous: Revision, revision: Revision, now: Time) -> Self {
         Self {
             id: format!("gap_{previous}_{revision}"),
-            revision,
-            kind: Kind::Gap,
+            kind: Kind::Gap(revision),
             body: chained_body("gap", now, previous, revision, json!({})),
+        }
+    }
+
+    /// The message for an event of the log. It is not part of the chain of revisions: an endpoint
+    /// would discard all but the first event of a revision as duplicates.
+    pub(super) fn event(visible: &VisibleEvent) -> Self {
+        let body = json!({
+            "type": format!("event.{}", visible.event.kind.as_str()),
+            "timestamp": visible.event.time.to_string(),
+            "data": event_data(visible),
+        });
+        Self {
+            id: visible.id.to_string(),
+            kind: Kind::Event(visible.id),
+            body: body.to_string(),
+        }
+    }
+
+    /// Tells the endpoint that events up to the id of `gap` are lost.
+    pub(super) fn event_gap(gap: &VisibleEvent) -> Self {
+        Self {
+            // The event with the same id may have arrived before a failover or a rewind.
+            id: format!("gap_{}", gap.id),
+            kind: Kind::EventGap(gap.id),
+            ..Self::event(gap)
         }
     }
 
@@ -81,8 +109,7 @@ impl Message {
     pub(super) fn test(number: u64, now: Time) -> Self {
         Self {
             id: format!("test_{number}"),
-            revision: Revision(0),
-            kind: Kind::Ordinary,
+            kind: Kind::Test,
             body: json!({"type": "test", "timestamp": now.to_string(), "data": {}}).to_string(),
         }
     }
@@ -182,6 +209,37 @@ fn object_event(record: &ChangeRecord, change: &VisibleChange) -> (String, Value
         "reverts": record.reverts.map(|revision| revision.0),
     });
     (format!("{}.{action}", kind_name(record.kind)), data)
+}
+
+/// An event of the log, with the fields that it has in the API.
+fn event_data(visible: &VisibleEvent) -> Value {
+    let event = &visible.event;
+    json!({
+        "id": visible.id.to_string(),
+        "time": event.time.to_string(),
+        "type": event.kind.as_str(),
+        "outcome": event.outcome().as_str(),
+        "count": event.count,
+        "user_id": text_or_empty(event.account),
+        "username": visible.username,
+        "app_id": text_or_empty(event.app),
+        "app": visible.app,
+        "target_id": text_or_empty(event.target),
+        "target": visible.target,
+        "method": event.method.map_or("", LoginWay::as_str),
+        "interface": event.interface.map_or("", Interface::as_str),
+        "reason": event.failure.map_or("", LoginFailure::as_str),
+        "reason_text": event.failure.map_or("", LoginFailure::label),
+        "ip_address": text_or_empty(event.address),
+        "session": text_or_empty(event.session),
+        "action": event.action,
+        "admin": event.admin,
+        "detail": event.detail,
+    })
+}
+
+fn text_or_empty(value: Option<impl ToString>) -> String {
+    value.map(|value| value.to_string()).unwrap_or_default()
 }
 
 fn directory_event(change: &DirectoryWideChange) -> Value {

@@ -9,7 +9,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use quorid_presets::SAML_PRESETS;
 use quorid_test_support::{
     app::{App, CALLBACK, text},
-    browser::between,
+    browser::{Browser, PASSWORD, between},
     http::Server,
     receiver::{Receiver, Request},
     snapshot::{assert_kept, recorded},
@@ -71,17 +71,22 @@ async fn webhooks_stay() {
     let directory = start().await;
     directory.set_up_sso();
     let mut receiver = Receiver::listen(|_| String::new()).await;
-    directory.write_file("password", "violet-ladder-orbit-17");
+    directory.write_file("password", PASSWORD);
     // So many long names make a message too large for their list.
     let crowd: Vec<_> = (0..900).map(|number| format!("p{number:030}")).collect();
     let file = format!("login_name,real_name\n{},P\n", crowd.join(",P\n"));
     directory.succeed(&["import", &directory.write_file("crowd.csv", &file)]);
     run(
         &directory,
-        &format!("provisioning create audit --webhook {}", receiver.url),
+        &format!(
+            "provisioning create audit --webhook {} --event login",
+            receiver.url
+        ),
     );
     run(&directory, "provisioning test audit");
     run(&directory, "create ana Ana --password-file password");
+    let at = Server(&directory.cluster, 0);
+    Browser::default().log_in(at, "ana").await;
     let change = run(&directory, "modify ana --set title=Cook").remove(0);
     let revision = u64::from_str_radix(text(&change, "etag"), 16).expect("a version");
     for command in [
