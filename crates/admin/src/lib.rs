@@ -19,6 +19,7 @@ pub mod cluster;
 mod convert;
 pub mod document;
 mod error;
+pub mod events;
 pub mod export;
 mod files;
 pub mod forward;
