@@ -174,6 +174,22 @@ def cursors(site: Site) -> None:
     api.call("POST", f"/deleted-accounts/{last}/restore")
 
 
+def events(site: Site) -> None:
+    """The feed of events continues at its cursor, a search finds the same events, and errors name the parameter"""
+    api = site.api
+    start = api.get("/events?after=now")["cursor"]
+    user = api.call("POST", "/users", {"username": "eve", "full_name": "Eve"})
+    page = api.get(f"/events?after={start}&user=eve&type=change&type=login&wait=20s")
+    [event] = page["events"]
+    check("the event", (event["action"], event["target_id"], event["app"]), ("create", user["id"], None))
+    check("its change", api.get(f"/changes/{event['revision']}")["id"], user["id"])
+    check("the search", api.get("/events/search?user=eve"), {"events": [event], "next_cursor": None})
+    rest = api.get(f"/events?after={page['cursor']}&user=eve")
+    check("an empty page", (rest["events"], rest["has_more"], bool(rest["cursor"])), ([], False, True))
+    for parameter in ["after=later", f"after={1 << 50}-0", "wait=1h", "type=logon", "outcome=ok", "ip_address=host"]:
+        check_problem(parameter, api.send("GET", f"/events?{parameter}"), 400, parameter.split("=")[0])
+
+
 def patches(site: Site) -> None:
     """PATCH changes only the given field, and null clears it"""
     api = site.api
@@ -683,6 +699,7 @@ TESTS: list[Callable[[Site], None]] = [
     apps_like_cli,
     contradictions,
     cursors,
+    events,
 ]
 
 if __name__ == "__main__":

@@ -68,7 +68,7 @@ DOCUMENT = '[[group]]\nname = "new"\n\n[[app]]\nname = "new"\ncalls = ["billing"
 # Tokens, client secrets and links; webhook secrets; JWTs; and the password that the fixture uses as a secret.
 SECRET = re.compile(rf"quorid_[0-9a-f]{{16}}_[\w-]{{48}}|whsec_[\w+/]{{20}}|eyJ[\w-]+\.eyJ|{PASSWORD}")
 # What changes without a write.
-VOLATILE_ROUTE = re.compile("logins|doctor|servers|access|feed")
+VOLATILE_ROUTE = re.compile("logins|doctor|servers|access|feed|events")
 VOLATILE_FIELD = re.compile(r'"(last_use_day|last_login_day|confirmed_revision|lag)":[^,}]*')
 
 
@@ -188,6 +188,13 @@ def table(fixture: Fixture) -> list[Row]:
         Row(AUDITORS | USER, "GET /users/user/changes"),
         Row(AUDITORS, "GET /service-accounts/robot/changes"),
         Row(AUDITORS, "GET /groups/staff/changes"),
+        Row(AUDITORS, "GET /events"),
+        Row(AUDITORS | HELP_DESK, "GET /events?user=ana"),
+        Row(ADMINS, "GET /events?ip_address=192.0.2.1"),
+        Row(AUDITORS, "GET /events/search"),
+        Row(AUDITORS | HELP_DESK, "GET /events/search?user=ana"),
+        Row(AUDITORS, "GET /events/search?user=olga"),
+        Row(AUDITORS, "GET /events/search?user=ana&type=change"),
         Row(AUDITORS, "GET /logins"),
         Row(AUDITORS, "GET /logins/counts"),
         Row(AUDITORS | HELP_DESK, "GET /users/ana/logins"),

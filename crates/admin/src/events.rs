@@ -1,5 +1,7 @@
 //! The event log as messages of the API, and as CSV.
 
+mod calls;
+
 use quorid_api::proto;
 use quorid_directory::events::{EventKind, Interface, LoginFailure, LoginWay};
 use quorid_formats::csv_line;

@@ -61,6 +61,8 @@ fn send(method: &MethodDescriptor) -> String {
         "write(self)"
     } else if has("request_id") {
         "write_once(self)"
+    } else if is_read && has("read") && has("wait") {
+        "long_poll(self.read, self.wait, self)"
     } else if is_read && has("read") {
         "read_with(self.read, self)"
     } else if is_read && is_quick {

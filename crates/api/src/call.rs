@@ -80,13 +80,29 @@ impl Client {
         options: Option<ReadOptions>,
         request: R,
     ) -> Result<R::Answer, Error> {
-        let read = match options.unwrap_or_default().consistency() {
-            Consistency::Stale | Consistency::AtLeastRevision => Read::Stale,
+        self.long_poll(options, None, request).await
+    }
+
+    /// Like [`read_with`](Self::read_with), with time limits that allow the server to `wait`.
+    async fn long_poll<R: RpcRequest>(
+        &self,
+        options: Option<ReadOptions>,
+        wait: Option<prost_types::Duration>,
+        request: R,
+    ) -> Result<R::Answer, Error> {
+        let target = match options.unwrap_or_default().consistency() {
+            Consistency::Stale | Consistency::AtLeastRevision => CallTargetServers::Any,
             Consistency::Unspecified | Consistency::Linearizable | Consistency::Leased => {
-                Read::Linearizable
+                CallTargetServers::Leader
             }
         };
-        self.read(read, request).await
+        // The server rejects a negative or excessive wait.
+        let wait = wait.and_then(|wait| Duration::try_from(wait).ok());
+        let wait = wait.unwrap_or_default().min(BULK_DEADLINE);
+        let mut plan = self.plan(target, false);
+        plan.attempt_timeout = plan.attempt_timeout.saturating_add(wait);
+        plan.deadline = plan.deadline.saturating_add(wait);
+        self.call_by_plan(&plan, request).await
     }
 
     async fn write_once<R: WriteRequest>(&self, request: R) -> Result<R::Answer, Error> {

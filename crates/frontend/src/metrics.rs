@@ -51,10 +51,11 @@ impl MethodLabel {
     }
 
     /// Returns true for methods that return pages of a list. Their responses may be large.
+    /// `ListEvents` does not count, because it would keep other lists waiting during a long poll.
     #[must_use]
     pub fn is_list(self) -> bool {
         let (_, call) = self.0.rsplit_once('/').unwrap_or_default();
-        call.starts_with("List")
+        call.starts_with("List") && call != "ListEvents"
     }
 
     /// Returns true for requests that do not wait behind lookups and changes: logins, web pages,

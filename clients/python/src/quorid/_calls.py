@@ -72,6 +72,10 @@ class Calls:
             calls = replace(calls, deadline=max(calls.deadline, BULK_DEADLINE))
         if method.http.bulk or not (self.quick or method.is_quick or has_consistency):
             calls = replace(calls, attempt_timeout=calls.deadline)
+        if has_consistency and method.has("wait"):
+            # The server rejects a negative or excessive wait.
+            wait = min(max(request.wait.ToMilliseconds() / 1000, 0), BULK_DEADLINE)
+            calls = replace(calls, attempt_timeout=calls.attempt_timeout + wait, deadline=calls.deadline + wait)
 
         if method.is_read:
             if has_consistency and not request.HasField("read"):

@@ -6,7 +6,7 @@
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorid_directory::{
     AttributeNumber, GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, Revision, Time, TokenId,
-    UniqueValueKey, UsernameReservation,
+    UniqueValueKey, UsernameReservation, events::EventId,
 };
 use quorid_service::{AccountCursor, MembershipCursor, ObjectHistoryCursor, reports};
 
@@ -113,6 +113,19 @@ pub(crate) const CHANGES: PageTokenFormat<Revision> = PageTokenFormat {
     list: 22,
     encode: |until| until.0.to_be_bytes().to_vec(),
     decode: |until| Some(Revision(u64::from_be_bytes(until.try_into().ok()?))),
+};
+
+/// The position in a search of the event log is the last event that was examined.
+pub(crate) const EVENTS: PageTokenFormat<EventId> = PageTokenFormat {
+    list: 30,
+    encode: |id| [&id.revision.0.to_be_bytes()[..], &id.index.to_be_bytes()].concat(),
+    decode: |id| {
+        let (revision, index) = id.split_first_chunk()?;
+        Some(EventId {
+            revision: Revision(u64::from_be_bytes(*revision)),
+            index: u32::from_be_bytes(index.try_into().ok()?),
+        })
+    },
 };
 
 pub(crate) const DELETED: PageTokenFormat<ObjectId> = PageTokenFormat {

@@ -9,6 +9,7 @@ mod certificates;
 mod changes;
 mod console;
 mod domain;
+mod event_api;
 mod exchange;
 mod last_logins;
 mod ldap;

@@ -18,7 +18,7 @@ use quorid_runtime::{
 };
 use quorid_state::{EventLogExtent, EventRange, ReadView};
 use quorid_storage::Fault;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Events;
 use crate::{
@@ -29,6 +29,8 @@ use crate::{
 const WHAT: &str = "reading events";
 /// Number of bounded reads after which a page is returned, even if it is not full.
 const STEPS_MAX: usize = 20;
+/// Minimum time between two reads of a waiting client. Otherwise it would read after each command.
+const POLL_PAUSE: Duration = Duration::from_millis(100);
 
 /// Conditions of a search, as a client states them.
 #[derive(Debug, Clone, Default)]
@@ -115,7 +117,7 @@ impl Events<'_> {
 
     /// Returns up to `limit` matching events after a position, or the oldest ones. If there are
     /// none, waits up to `wait` for one. A reader that passes on the cursor gets each event once,
-    /// whichever servers it asks.
+    /// whichever servers it asks. A cursor beyond the last revision is [`ServiceError::NoChange`].
     pub async fn feed(
         self,
         caller: &Caller,
@@ -125,31 +127,37 @@ impl Events<'_> {
         wait: Duration,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<EventFeedPage>, ServiceError> {
-        let node = &self.service.node;
+        let service = self.service;
         let deadline = Instant::now() + wait;
-        self.service.wait_until_fresh(caller, consistency).await?;
-        let mut cursor = after;
-        loop {
-            let revision = node.applied();
-            // The client may have lost its permission while it waited.
-            let permit = self.authorize(caller, query).await?;
-            let range = EventRange::After(cursor.unwrap_or_default());
-            let (events, position, is_complete) = self.read(caller, &permit, range, limit).await?;
-            if events.is_empty()
-                && is_complete
-                && Instant::now() < deadline
-                && let Ok(Ok(())) = timeout_at(deadline, node.wait_beyond(revision)).await
-            {
-                cursor = Some(position);
-                continue;
-            }
-            let page = EventFeedPage {
-                events,
-                cursor: position,
-                has_more: !is_complete,
-            };
-            return AtRevision::read_from(&node.read()?, page);
+        service.wait_until_fresh(caller, consistency).await?;
+        let permit = self.authorize(caller, query).await?;
+        let after = after.unwrap_or_default();
+        // With a cursor of another cluster, the reader would skip all events up to its revision.
+        service
+            .wait_for_revision(after.revision, consistency)
+            .await?;
+        let mut page = self.read_after(caller, &permit, after, limit).await?;
+        if page.events.is_empty() && !page.has_more && !wait.is_zero() {
+            let after = self
+                .wait_for_event(caller, &permit, page.cursor, deadline)
+                .await?;
+            // The client may have lost its credentials or its permission while it waited.
+            let caller = caller.clone().after_request();
+            let permit = self.authorize(&caller, query).await?;
+            page = self.read_after(&caller, &permit, after, limit).await?;
         }
+        AtRevision::read_from(&service.node.read()?, page)
+    }
+
+    /// Returns the cursor from which [`feed`](Self::feed) has only future events.
+    pub async fn end(
+        self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<EventId, ServiceError> {
+        self.service.wait_until_fresh(caller, consistency).await?;
+        let (_, last) = self.service.node.read()?.event_ids()?;
+        Ok(last)
     }
 
     /// The size and the ends of the log, for this server's own use.
@@ -189,8 +197,9 @@ impl Events<'_> {
         }
         let own = principal.account();
         let account = self.find(query.account.as_ref(), reads_all)?;
-        // Otherwise a client could find out an address by guessing it.
-        if query.address.is_some() && !sees_all_addresses && (only.is_none() || only != own) {
+        // Otherwise a client could find out an address by guessing it. That includes a search of
+        // its own account, which also matches the events in which others acted on it.
+        if query.address.is_some() && !sees_all_addresses {
             let what = "searching events by IP address";
             return Err(AccessDenied::AdminNeeded { what }.into());
         }
@@ -198,7 +207,11 @@ impl Events<'_> {
             account,
             app: self.find(query.app.as_ref(), reads_all)?,
             address: query.address.map(|address| address.to_canonical()),
-            kinds: query.kinds.clone(),
+            kinds: if reads_all {
+                query.kinds.clone()
+            } else {
+                only_logins(&query.kinds)?
+            },
             outcome: query.outcome,
             since: query.since,
             until: query.until,
@@ -233,6 +246,49 @@ impl Events<'_> {
             return Ok(Some(deleted.object.id));
         }
         Err(ServiceError::rejected(missing, view.revision()?))
+    }
+
+    /// Waits until a matching event may follow the cursor, at most until the deadline. Returns the
+    /// cursor, moved past the events that do not match.
+    async fn wait_for_event(
+        self,
+        caller: &Caller,
+        permit: &Permit,
+        mut cursor: EventId,
+        deadline: Instant,
+    ) -> Result<EventId, ServiceError> {
+        let node = &self.service.node;
+        loop {
+            let revision = node.applied();
+            let page = self.read_after(caller, permit, cursor, 1).await?;
+            if !page.events.is_empty() || page.has_more {
+                return Ok(cursor);
+            }
+            cursor = page.cursor;
+            let progress = async {
+                sleep(POLL_PAUSE).await;
+                node.wait_beyond(revision).await
+            };
+            if !matches!(timeout_at(deadline, progress).await, Ok(Ok(()))) {
+                return Ok(cursor);
+            }
+        }
+    }
+
+    async fn read_after(
+        self,
+        caller: &Caller,
+        permit: &Permit,
+        after: EventId,
+        limit: usize,
+    ) -> Result<EventFeedPage, ServiceError> {
+        let range = EventRange::After(after);
+        let (events, cursor, is_complete) = self.read(caller, permit, range, limit).await?;
+        Ok(EventFeedPage {
+            events,
+            cursor,
+            has_more: !is_complete,
+        })
     }
 
     /// Returns the events of a page, the position after them, and whether the search is complete.
@@ -284,7 +340,7 @@ impl Events<'_> {
 impl Permit {
     /// Reduces an event to what the client may see.
     fn reduce(&self, mut event: Event) -> Option<Event> {
-        if self.only.is_some() && (event.account != self.only || !event.kind.is_login()) {
+        if self.only.is_some() && event.account != self.only {
             return None;
         }
         if !self.sees_all_addresses && (self.own.is_none() || event.account != self.own) {
@@ -292,6 +348,18 @@ impl Permit {
         }
         Some(event)
     }
+}
+
+/// Narrows the requested kinds for a client that may read only logins. If the other events were
+/// dropped after the search instead, the lengths and cursors of pages would reveal them.
+fn only_logins(requested: &[EventKind]) -> Result<Vec<EventKind>, AccessDenied> {
+    let mut kinds = EventKind::LOGINS.to_vec();
+    kinds.retain(|kind| requested.is_empty() || requested.contains(kind));
+    if kinds.is_empty() {
+        let what = "reading events other than logins";
+        return Err(AccessDenied::AdminNeeded { what });
+    }
+    Ok(kinds)
 }
 
 /// The gap for events that retention has removed before a reader got them.

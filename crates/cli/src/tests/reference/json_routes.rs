@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{assert_current, code_list, inline, page, table};
 
 /// The sections of the page, each with the first path segments of its routes.
-const SECTIONS: [(&str, &str); 17] = [
+const SECTIONS: [(&str, &str); 18] = [
     ("Users", "users inactive-users"),
     ("Invitations", "invitations"),
     ("Service accounts", "service-accounts"),
@@ -15,6 +15,7 @@ const SECTIONS: [(&str, &str); 17] = [
     ("Attributes", "attributes"),
     ("Apps", "apps app-presets"),
     ("Tokens, policies and logins", "tokens policies logins"),
+    ("Events", "events"),
     ("Access reports", "access access-changes"),
     ("Identity providers", "providers"),
     ("Sources", "sources"),
