@@ -16,6 +16,7 @@ pub(crate) mod completions;
 pub(crate) mod deleted;
 pub(crate) mod doctor;
 pub(crate) mod email;
+pub(crate) mod events;
 pub(crate) mod export;
 pub(crate) mod get;
 pub(crate) mod group;
@@ -103,6 +104,9 @@ pub(crate) enum CliCommand {
     /// Shows recent and failed logins, with their reasons
     #[command(after_help = logins::EXAMPLES)]
     Logins(ClientArgs<logins::LoginsArgs>),
+    /// Searches, exports and follows logins and other events
+    #[command(after_help = events::EXAMPLES)]
+    Events(ClientArgs<events::EventsArgs>),
     /// Undoes one change from the audit log
     #[command(after_help = changes::REVERT_EXAMPLES)]
     Revert(ClientArgs<changes::RevertChangeArgs>),
@@ -248,6 +252,7 @@ impl CliCommand {
             Self::History(command) => client(outer, command, changes::history),
             Self::Access(command) => client(outer, command, access::run),
             Self::Logins(command) => client(outer, command, logins::run),
+            Self::Events(command) => client(outer, command, events::run),
             // `quorid restore` restores a backup if an option such as `--data-dir` is given, and
             // otherwise a deleted account or group.
             Self::Restore(command) if command.args.server.are_given() => {

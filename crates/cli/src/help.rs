@@ -25,7 +25,7 @@ pub(crate) const PARTS: &[(&str, &str)] = &[
     ("Single sign-on", "sso app access mfa provider provisioning"),
     (
         "History and deleted objects",
-        "changes history logins revert restore purge free-name",
+        "changes history logins events revert restore purge free-name",
     ),
     (
         "Import, export and backup",

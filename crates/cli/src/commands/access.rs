@@ -176,7 +176,7 @@ pub(super) fn parse_end(text: &str) -> Result<Timestamp, &'static str> {
     parse_start(&format!("{text}T23:59:59.999Z")).or_else(|_| parse_start(text))
 }
 
-fn parse_ago(text: &str) -> Result<Timestamp, &'static str> {
+pub(super) fn parse_ago(text: &str) -> Result<Timestamp, &'static str> {
     let then = humantime::parse_duration(text)
         .ok()
         .and_then(|duration| SystemTime::now().checked_sub(duration));

@@ -20,6 +20,7 @@ mod deleted;
 mod destinations;
 mod directory;
 mod dry_run;
+mod events;
 mod exports_of_others;
 mod factors;
 mod few_files;

@@ -193,6 +193,7 @@ impl Recorder {
             "schema list",
             "history ana",
             "changes",
+            "events",
             "purge benno --yes",
             "check-password ana --password-file password",
             "logins ana",
