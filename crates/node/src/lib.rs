@@ -84,10 +84,7 @@ pub use self::{
         peer_port,
         peer_service::{PeerCertificateName, PeerService},
         peer_status::{PeerStatus, ServerStatusCallback},
-        wire::proto::{
-            ForwardResponse, PeerLogin, PeerLoginHour, PeerLoginRange, RecentLoginsRequest,
-            RecentLoginsResponse,
-        },
+        wire::proto::ForwardResponse,
     },
     reads::read_lease::Freshness,
     replication::{
@@ -110,8 +107,8 @@ use self::{
     forwarding::{answer_followers::PasswordAttemptCallback, leader_channel::LeaderChannel},
     metrics::{Pick as _, RoleWatch},
     peer::{
-        dialer::PeerDialer, network::PeerClientFactory, peer_logins::LoginsCallback,
-        peer_service::LocalState, round_trips::RoundTrips,
+        dialer::PeerDialer, network::PeerClientFactory, peer_service::LocalState,
+        round_trips::RoundTrips,
     },
     reads::{
         read_barrier::{ReadBarrier, Witness},
@@ -272,7 +269,6 @@ struct NodeInner {
     guesses: OnceLock<PasswordAttemptCallback>,
     calls: OnceLock<ForwardedCallHandler>,
     describe: OnceLock<ServerStatusCallback>,
-    logins: OnceLock<LoginsCallback>,
     /// The readers that wait for a revision.
     waiters: Arc<RevisionWaiters>,
     cluster: watch::Receiver<Arc<ObservedCluster>>,

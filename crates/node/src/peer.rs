@@ -5,7 +5,6 @@ pub(crate) mod dialer;
 pub(crate) mod greetings;
 pub(crate) mod network;
 pub(crate) mod newest;
-pub(crate) mod peer_logins;
 pub mod peer_port;
 pub(crate) mod peer_service;
 pub(crate) mod peer_status;

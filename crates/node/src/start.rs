@@ -573,7 +573,6 @@ impl RaftNode {
                 guesses: OnceLock::new(),
                 calls: OnceLock::new(),
                 describe: OnceLock::new(),
-                logins: OnceLock::new(),
                 waiters: Arc::default(),
                 cluster,
                 may_have_old_data,

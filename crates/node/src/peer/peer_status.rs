@@ -12,9 +12,9 @@ use tonic::Status;
 use super::{peer_service::IntoGrpcStatus as _, wire::proto};
 use crate::{RaftNode, start::bootstrap::status_text};
 
-/// Time-out for another server's answer with its status or its logins. After that, the server
-/// counts as unreachable.
-pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time-out for another server's answer with its status. After that, the server counts as
+/// unreachable.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Status of a server, as it is sent to other servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -124,13 +124,6 @@ async fn every_message(client: &mut PeerGrpcClient, from: u64) -> Vec<(&'static 
             client.describe(proto::DescribeRequest {}).await.err(),
         ),
         (
-            "logins",
-            client
-                .recent_logins(proto::RecentLoginsRequest::default())
-                .await
-                .err(),
-        ),
-        (
             "secret",
             client
                 .store_secret(proto::StoreSecretRequest::default())

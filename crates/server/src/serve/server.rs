@@ -255,7 +255,6 @@ impl RunningServer {
         // Start the background jobs, and then the interfaces.
         challenge_service.get_or_init(|| Arc::downgrade(&service));
         service.count_follower_attempts();
-        service.logins().answer_peers();
         threads.spawn(service.housekeeping());
         threads.spawn(service.sweep_stale_logins(Arc::clone(&threads)));
         service.rotate_signing_keys_when_due(Arc::clone(&threads));

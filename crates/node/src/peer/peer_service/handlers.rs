@@ -24,7 +24,7 @@ use crate::{
     forwarding::{answer_followers, forwarded_calls},
     metrics::Pick as _,
     peer::{
-        peer_logins, peer_status,
+        peer_status,
         wire::{
             self,
             proto::{self, peer_server::Peer},
@@ -344,14 +344,6 @@ impl Peer for PeerService {
     ) -> Result<Response<proto::DescribeResponse>, Status> {
         let node = self.node_for(&request)?;
         Ok(Response::new(peer_status::answer(node).await?))
-    }
-
-    async fn recent_logins(
-        &self,
-        request: Request<proto::RecentLoginsRequest>,
-    ) -> Result<Response<proto::RecentLoginsResponse>, Status> {
-        let node = self.node_for(&request)?;
-        peer_logins::answer(&node, request.get_ref()).map(Response::new)
     }
 
     async fn store_secret(
