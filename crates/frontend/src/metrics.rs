@@ -11,7 +11,9 @@ use std::{sync::Arc, time::Duration};
 use quorid_directory::{Revision, SyncSource, Time};
 use quorid_net::tls::CertificateExpiryTimes;
 use quorid_runtime::seams::Clock;
-use quorid_service::{FailedLoginCounts, InvitationCounts, ObservedCluster, ServerStatus};
+use quorid_service::{
+    BufferCounts, FailedLoginCounts, InvitationCounts, ObservedCluster, ServerStatus,
+};
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
@@ -152,6 +154,14 @@ impl Metrics {
     /// Sets the state of the sources of users.
     pub fn show_sources(&self, sources: &[SyncSource], now: Time) {
         self.sources.set(sources, now);
+    }
+
+    /// Sets the counters of this server's event buffer, and the size of the event log.
+    pub fn count_events(&self, buffer: BufferCounts, log_bytes: u64) {
+        self.events_waiting.update(buffer.waiting);
+        self.events_omitted.update(buffer.omitted);
+        self.event_batches.update(buffer.batches);
+        self.events_bytes.update(log_bytes);
     }
 
     /// Sets the number of slow searches since the start.

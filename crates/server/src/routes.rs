@@ -287,6 +287,8 @@ fn metrics_text(web: &Web) -> Result<String, ServiceError> {
     metrics.show_targets(&service.deliveries().statuses()?);
     metrics.show_sources(&service.sources().stored()?, service.time());
     metrics.count_slow_searches(service.objects().slow_searches());
+    let events = service.events();
+    metrics.count_events(events.buffer_counts(), events.extent()?.bytes);
     Ok(metrics.text(
         &status,
         web.expiry.now(),

@@ -3,7 +3,7 @@
 mod backups;
 mod certificates;
 mod client_ports;
-mod logins;
+mod events;
 mod public_ports;
 mod renewal;
 mod server;
@@ -238,8 +238,6 @@ async fn serve(
         remedy: tls.remedy(&certificates.own),
     };
     let explain_full_disk = |error| DiskFullError::explained(error, &*disk, &data_dir);
-    let threads = Arc::clone(&seams.threads);
-    let saved_logins = logins::LoginFile::read(&data_dir);
     // Start the server, unless its certificate is revoked or a signal arrives first.
     let mut server = tokio::select! {
         () = certificates.until_revoked() => return Err(revoked_error().into()),
@@ -255,8 +253,6 @@ async fn serve(
     quorid_storage::forbid_blocking();
     startup_keep_alive.abort();
     let service = Arc::clone(server.service());
-    let logins = logins::LoginFile::new(&data_dir, saved_logins, Arc::clone(&service), threads);
-    let regular_saves = tokio::spawn(Arc::clone(&logins).save_regularly());
     tokio::spawn(service_manager::keep_alive(move || {
         service.cluster().is_stalled()
     }));
@@ -283,17 +279,9 @@ async fn serve(
         }
     };
     service_manager::stopping();
-    regular_saves.abort();
-    // Save the recent logins concurrently with the shutdown, so that a slow disk does not delay the
-    // leader's handover.
-    let save = async move { logins.save().await };
     let limit = SHUTDOWN_TIMEOUT + Duration::from_millis(server.config().shutdown_delay_ms);
-    let stop = async {
-        let ((), stopped) = tokio::join!(biased; save, server.stop());
-        stopped
-    };
     tokio::select! {
-        done = timeout(limit, stop) => {
+        done = timeout(limit, server.stop()) => {
             done.context("the shutdown took too long; acknowledged changes are safe in the log")?
                 .map_err(explain_full_disk)?;
             exit_result

@@ -300,6 +300,7 @@ fn the_path_of_a_request_opens_no_files() {
 fn only_the_rules_and_the_state_know_old_feature_levels() {
     let allowed = [
         "BASE",
+        "EVENTS",
         "OLDEST_SERVED",
         "SAFE_DEFAULTS",
         "SUPPORTED",
@@ -341,7 +342,7 @@ fn a_running_server_uses_files_only_through_the_thread_pool() {
         .filter(|source| source.path.starts_with("serve/") && uses_files(source));
     let mut paths: Vec<_> = users.map(|source| source.path).collect();
     paths.sort();
-    assert_eq!(paths, ["serve/backups/folder.rs", "serve/logins.rs"]);
+    assert_eq!(paths, ["serve/backups/folder.rs", "serve/events/files.rs"]);
 }
 
 #[test]

@@ -3,8 +3,11 @@
 //! The directory derives an event from each command that begins a login or changes an object. All
 //! other events wait in this server's buffer for about a second.
 
-mod buffer;
+mod budget;
+pub(crate) mod buffer;
+mod replication;
 mod search;
+pub(crate) mod tidying;
 
 pub use self::search::{EventFeedPage, EventQuery, EventSearchPage, VisibleEvent};
 pub(crate) use self::search::{Names, is_admin, removed};

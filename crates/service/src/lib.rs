@@ -79,6 +79,7 @@ pub use self::{
     },
     engine::{audit::Audit, keys::KeyedRequest},
     error::ServiceError,
+    events::buffer::{Backlog, Batch, BufferCounts},
     events::{EventFeedPage, EventQuery, EventSearchPage, Events, VisibleEvent},
     groups::{
         GroupMember, Groups,
@@ -157,6 +158,7 @@ pub struct DirectoryService {
     audit: engine::audit::State,
     authentication: authentication::State,
     departures: provisioning::KnownDepartures,
+    event_buffer: events::buffer::Buffer,
     history: history::State,
     invitations: OpenClusterInvitations,
     model: model::State,
@@ -188,6 +190,7 @@ impl DirectoryService {
             authentication: authentication::State::new(passwords, entropy.as_ref()),
             departures: provisioning::KnownDepartures::default(),
             rechecks: provisioning::RecheckQueue::default(),
+            event_buffer: events::buffer::Buffer::new(),
             history: history::State::default(),
             invitations: OpenClusterInvitations::default(),
             model: model::State::default(),

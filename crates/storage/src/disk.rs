@@ -301,6 +301,11 @@ pub trait Disk: Send + Sync + 'static {
     /// Fails if the log or the state was removed or replaced while the server runs. The open files
     /// would still work, but their data would be lost when the server stops.
     fn check_not_replaced(&self) -> io::Result<()>;
+    /// Path of the data directory, for files that are not part of its format. A simulated disk has
+    /// none.
+    fn local_path(&self) -> Option<&Path> {
+        None
+    }
 }
 
 /// A locked data directory on a real disk. Dropping this value releases the lock.
@@ -644,6 +649,10 @@ impl Disk for DataDirectory {
             // is sparse and doubles its length as it grows.
             .map(|metadata| metadata.blocks() * 512)
             .sum()
+    }
+
+    fn local_path(&self) -> Option<&Path> {
+        Some(&self.path)
     }
 
     fn free_bytes(&self) -> io::Result<u64> {

@@ -104,6 +104,16 @@ metrics! {
     logins_held_up: IntCounter("quorid_logins_held_up_total") = failed_logins.throttled,
         "Logins whose password was not checked because of too many failed attempts";
 
+    // Events
+    pub(super) events_waiting: IntGauge("quorid_events_waiting"),
+        "Events at this server that are not replicated yet";
+    pub(super) events_omitted: IntCounter("quorid_events_omitted_total"),
+        "Events that this server has omitted from the event log and reported as a gap";
+    pub(super) event_batches: IntCounter("quorid_event_batches_total"),
+        "Raft log entries with which this server has replicated its events";
+    pub(super) events_bytes: IntGauge("quorid_events_bytes"),
+        "Size of the event log, as counted by the events_bytes setting";
+
     // Directory
     accounts: IntGauge("quorid_accounts") = status.accounts,
         "Accounts in the directory";

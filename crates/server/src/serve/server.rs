@@ -46,6 +46,7 @@ use tracing::{info, warn};
 use super::{
     backups::ScheduledBackups,
     client_ports::{ClientPortOpener, bind},
+    events::EventReplication,
     public_ports::PublicPortTask,
     renewal,
 };
@@ -82,6 +83,7 @@ pub struct RunningServer {
     /// The peer port closes last, because running requests need the other servers.
     peer_phase: watch::Sender<ShutdownPhase>,
     backups: ScheduledBackups,
+    events: EventReplication,
     provisioning: JoinHandle<()>,
     renewal: JoinHandle<()>,
     sources: JoinHandle<()>,
@@ -130,6 +132,7 @@ impl RunningServer {
             )
         });
         let Seams {
+            disk,
             clock,
             entropy,
             network,
@@ -255,6 +258,7 @@ impl RunningServer {
         // Start the background jobs, and then the interfaces.
         challenge_service.get_or_init(|| Arc::downgrade(&service));
         service.count_follower_attempts();
+        let events = EventReplication::start(&service, &threads, disk.local_path()).await?;
         threads.spawn(service.housekeeping());
         threads.spawn(service.sweep_stale_logins(Arc::clone(&threads)));
         service.rotate_signing_keys_when_due(Arc::clone(&threads));
@@ -363,6 +367,7 @@ impl RunningServer {
             peers,
             peer_phase,
             backups,
+            events,
             provisioning,
             renewal,
             sources,
@@ -409,9 +414,11 @@ impl RunningServer {
     }
 
     /// Stops the server: refuses new connections, hands over leadership, closes the connections,
-    /// archives the rest of the log, and writes a last checkpoint. The handover comes early, so
-    /// that clients are still connected when the new leader is announced to them.
+    /// replicates the last events, archives the rest of the log, and writes a last checkpoint. The
+    /// handover comes early, so that clients are still connected when the new leader is announced
+    /// to them.
     pub async fn stop(mut self) -> anyhow::Result<()> {
+        self.events.flush().await;
         if self.config.shutdown_delay_ms > 0 {
             self.phase.send_replace(ShutdownPhase::Announced);
             let delay = sleep(Duration::from_millis(self.config.shutdown_delay_ms));
@@ -433,6 +440,7 @@ impl RunningServer {
             }
         });
         let closed_in_time = timeout(CLOSING_TIMEOUT, &mut ports_closed).await.is_ok();
+        self.events.stop().await;
         // Archive after the clients' last changes, and before the node shuts down.
         archive_rest.await;
         let stopped = self.node.shutdown().await;

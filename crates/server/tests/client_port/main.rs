@@ -10,6 +10,7 @@ mod changes;
 mod console;
 mod domain;
 mod event_api;
+mod event_buffer;
 mod exchange;
 mod last_logins;
 mod ldap;

@@ -225,6 +225,20 @@ impl TestServer {
         self.server.client_address()
     }
 
+    /// Waits until the events of all answered requests of this server are in the log.
+    pub(crate) async fn wait_for_events(&self) {
+        let events = self.server.service().events();
+        let are_replicated = async || events.buffer_counts().waiting == 0;
+        wait_until("the events are replicated", are_replicated).await;
+    }
+
+    /// Number of log entries, apart from this server's batches of events.
+    pub(crate) async fn entries_without_events(&self) -> u64 {
+        self.wait_for_events().await;
+        let service = self.server.service();
+        service.revision().0 - service.events().buffer_counts().batches
+    }
+
     /// Returns a reader of the test server's audit log.
     pub(crate) fn audit(&self) -> AuditLogTestReader {
         AuditLogTestReader {
