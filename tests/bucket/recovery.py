@@ -83,6 +83,12 @@ class Site:
         backup = self.cluster.run_json("backup", str(self.folder / "sample"), "--replace")
         return backup["revision"], backup["digest"]
 
+    def expect_restorable(self, what: str) -> None:
+        """Checks that the archive restores the current state. Events may raise the revision afterwards."""
+        revision, digest = self.sample()
+        self.wait_archived()
+        expect(what, self.restore("--until", str(revision))["digest"], digest)
+
     def restore(self, *options: str) -> dict[str, Any]:
         data = self.folder / "restored"
         shutil.rmtree(data, ignore_errors=True)
@@ -227,8 +233,7 @@ def outage(processes: Processes, minio: Minio) -> None:
         minio.start()
         site.wait_archived()
         cluster.run("create", "ben", "Ben")
-        site.wait_archived()
-        expect("the digest after the outage", site.restore()["digest"], site.sample()[1])
+        site.expect_restorable("the digest after the outage")
         windows = cluster.run_json("backup", "list", *site.source[:-2])["recoverable"]
         expect("the periods before and after the gap", len(windows), 2)
 
@@ -245,8 +250,7 @@ def access(processes: Processes, minio: Minio) -> None:
         def archive_and_restore(name: str) -> None:
             cluster.run("backup", "now")
             cluster.run("create", name, "Some User")
-            site.wait_archived()
-            expect(f"the digest with {name}", site.restore()["digest"], site.sample()[1])
+            site.expect_restorable(f"the digest with {name}")
 
         archive_and_restore("object-lock")
         expect("requests for a role that is not configured", aws.issued, [])

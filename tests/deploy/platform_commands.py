@@ -139,11 +139,8 @@ def configure(site: Site) -> None:
     assert uploaded["setup/admin/backup-key.txt"].startswith("AGE-SECRET-KEY-")
     revision = site.admin("create", "ana", "Ana")["revision"]
     site.admin(*command[:-1], "--url=https://other.example.org")
-    expect(
-        "a second run changes nothing, not even with another URL",
-        site.admin("create", "ben", "Ben")["revision"],
-        revision + 1,
-    )
+    changes = site.admin("changes", f"--since={revision}")
+    expect("a second run changes nothing, not even with another URL", changes, None)
     assert uploaded == {name: site.minio.request("GET", f"/backups/{name}") for name in site.objects()}
 
     checks = {

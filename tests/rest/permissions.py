@@ -451,7 +451,10 @@ def is_expected(row: Row, caller: str, response: Response) -> bool:
 
 
 def current_revision(fixture: Fixture) -> int:
-    return int(fixture.admin.call("GET /users/ana").headers["quorid-revision"])
+    """The revision, not counting batches of events: logins and denials cause them about a second later."""
+    lines = fixture.admin.send("GET", "/metrics").text.splitlines()
+    metrics = dict(line.rsplit(" ", 1) for line in lines if line.startswith("quorid_"))
+    return int(metrics["quorid_log_applied_index"]) - int(metrics["quorid_event_batches_total"])
 
 
 def state(fixture: Fixture, rows: list[Row]) -> dict[str, list[str]]:

@@ -55,9 +55,11 @@ impl CliTestCluster {
         (output.status.code(), errors)
     }
 
-    /// Revision of the last change.
+    /// Revision of the last change. That of the directory also rises with each batch of events.
     fn revision(&self) -> Value {
-        self.object("lookup ana")["revision"].clone()
+        let changes = self.printed("changes --output json");
+        let last = changes.lines().last().expect("a change");
+        serde_json::from_str::<Value>(last).expect("JSON")["revision"].take()
     }
 
     /// Runs a line in an admin's shell, and returns its output.

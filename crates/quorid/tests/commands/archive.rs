@@ -91,6 +91,20 @@ impl Site {
         .await;
     }
 
+    /// Waits until no batch of events is going to change the state.
+    async fn wait_for_events(&self) {
+        let deadline = Instant::now() + PATIENCE;
+        let server = Server(&self.0.cluster, 0);
+        loop {
+            let metrics = server.send("/metrics", &[], &[]).await.into_body();
+            if metrics.contains("\nquorid_events_waiting 0\n") {
+                return;
+            }
+            assert!(Instant::now() < deadline, "events are still waiting");
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+
     async fn lose(&mut self) {
         self.0.cluster.kill9(0).await.expect("killed");
         fs::remove_dir_all(self.0.file("s1")).expect("removed");
@@ -124,6 +138,7 @@ async fn a_restore_returns_to_a_time_and_reports_say_what_it_lost() {
     let mut site = Site::start(testbed()).await;
     site.create("ana");
     site.json("group create payroll");
+    site.wait_for_events().await;
     site.json("disable ana");
     let disabled = site.0.lookup("ana");
     let before = site.json("backup before.backup");

@@ -18,7 +18,7 @@ use tonic::{Code, Status, transport::Channel};
 use self::asking::{AuthorizationTestGrpcClient, TestGrpcCallMode};
 use crate::{
     last_logins::wait_for_logins,
-    support::{TestServer, accounts, change_setting, refusal, revision, with_login},
+    support::{TestServer, accounts, change_setting, refusal, with_login},
 };
 
 /// Types of callers in the tests of authorization: the letter in the tables, and the login if there
@@ -401,18 +401,18 @@ async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_miss
         .await;
     let (code, reason) = refusal(by_manager);
     assert_eq!((code, reason.as_str()), (Code::NotFound, "GROUP_NOT_FOUND"));
-    let mut refusal_revision = async || {
+    let mut is_denied = async || {
         let request = with_login("xena:secret", nowhere());
         let status = groups.change_members(request).await.expect_err("refused");
         assert_eq!(status.code(), Code::PermissionDenied);
-        revision(status.metadata())
     };
     // An account's first login of the day is a change too.
-    refusal_revision().await;
+    is_denied().await;
     wait_for_logins(&stranger, "mona rita xena").await;
-    // Equal revisions before and after show that the refused requests were not proposed to the
-    // cluster.
-    assert_eq!(refusal_revision().await, refusal_revision().await);
+    // The denied request is not proposed to the cluster.
+    let before = server.entries_without_events().await;
+    is_denied().await;
+    assert_eq!(server.entries_without_events().await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -423,12 +423,7 @@ async fn validation_needs_the_permissions_of_the_change_and_changes_nothing() {
         server.connect_without_certificate().await,
     );
     fill(&admin).await;
-    let directory_revision = async || {
-        let mut client = accounts(&admin);
-        let read = client.list_accounts(ListAccountsRequest::default()).await;
-        revision(read.expect("read").metadata())
-    };
-    let before = directory_revision().await;
+    let before = server.entries_without_events().await;
     let is_change = |what: &str| {
         let mut changes = ["CreateAccount", "UpdateAccount", "DeleteAccount"]
             .into_iter()
@@ -449,7 +444,7 @@ async fn validation_needs_the_permissions_of_the_change_and_changes_nothing() {
             assert_eq!(result.is_ok(), is_allowed, "{what} by {column}: {result:?}");
         }
     }
-    assert_eq!(directory_revision().await, before);
+    assert_eq!(server.entries_without_events().await, before);
 }
 
 #[test]

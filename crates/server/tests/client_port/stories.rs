@@ -6,7 +6,7 @@
 //! CALLER is `operator`, who has a certificate, or `client`, who has none. ANSWER is `ok`, `ok` and
 //! a text that the answer contains, the code and reason of a refusal, or `the same`: the earlier
 //! answer to this request id, with its revision. `recorded` means that the revision is higher than
-//! that of the answer before. A line with `a|b` is run twice, with `a` and with `b`.
+//! before the request. A line with `a|b` is run twice, with `a` and with `b`.
 
 use std::{collections::HashMap, fmt::Debug};
 
@@ -62,6 +62,11 @@ async fn tell(story: &str) {
         revision: 0,
     };
     for line in lines.flat_map(variants) {
+        // A batch of events between two answers would raise the revision too.
+        if line.ends_with(" recorded") {
+            server.wait_for_events().await;
+            story.revision = server.server.service().revision().0;
+        }
         story.step(&line).await;
     }
 }
@@ -108,7 +113,7 @@ struct RequestTestScriptRunner {
     ids: HashMap<String, String>,
     /// Latest answer that the test received for each request id.
     latest: HashMap<String, TestScriptResponse>,
-    /// Revision in the latest answer that the test received.
+    /// Revision before the current request, if its line says whether it is recorded.
     revision: u64,
 }
 
@@ -135,7 +140,6 @@ impl RequestTestScriptRunner {
         if let Some(recorded) = recorded {
             assert_eq!(answer.revision > self.revision, recorded, "{line}");
         }
-        self.revision = answer.revision;
         let id = field(&asked, "id").to_owned();
         self.latest.insert(id, answer);
     }

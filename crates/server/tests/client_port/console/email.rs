@@ -272,6 +272,7 @@ async fn public_metrics_do_not_reveal_whether_an_account_exists() {
     // Each request for a password link adds one log entry, whether the account exists or not, and
     // whether an email is sent or not.
     for name in ["nobody", "ana", "ana"] {
+        server.wait_for_events().await;
         let applied = number("quorid_log_applied_index ").await;
         ask(&server, name).await;
         let then = format!("quorid_log_applied_index {}\n", applied + 1);

@@ -258,6 +258,7 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
     let [client, dry_run] =
         [false, true].map(|is_dry_run| ServiceTestClient::new(&server, is_dry_run));
 
+    server.wait_for_events().await;
     let (began, _) = client.read().await;
     dry_run.change_all(true).await.expect("valid");
     assert_eq!(client.read().await, (began, 0));

@@ -99,6 +99,8 @@ async fn count_flows(site: &Apis, visitor: &mut Visitor) -> BTreeMap<&'static st
     let mut ldap = LdapTestClient::stranger(follower).await;
     let mut grpc = accounts(&follower.connect_as_admin().await);
     for _ in 0..4 {
+        // A batch of events is a message too, and a login is long enough to meet one each time.
+        follower.wait_for_events().await;
         let login = async {
             let code = site
                 .browser()

@@ -250,9 +250,9 @@ async fn a_token_ends_with_all_that_allowed_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tokens_and_their_introspection_write_nothing_to_the_log() {
+async fn tokens_and_their_introspection_write_only_batches_of_events_to_the_log() {
     let apis = Apis::start().await;
-    let before = apis.servers[0].server.service().revision().0;
+    let before = apis.servers[0].entries_without_events().await;
     for _ in 0..20 {
         let received = apis.machine_token(&[("resource", ORDERS)]).await;
         let exchanged = apis.exchange(&apis.orders, &received, &[]).await;
@@ -262,5 +262,5 @@ async fn tokens_and_their_introspection_write_nothing_to_the_log() {
         );
     }
     // Each of the three secrets records the day of its use.
-    assert!(apis.servers[0].server.service().revision().0 <= before + 3);
+    assert!(apis.servers[0].entries_without_events().await <= before + 3);
 }
