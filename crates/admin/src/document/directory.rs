@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Built-in names of the attributes that are set by other parts of a file or by other tools.
-const SET_ELSEWHERE: [&str; 23] = [
+const SET_ELSEWHERE: [&str; 24] = [
     "source_id",
     "source_attributes",
     "source_revocations",
