@@ -114,7 +114,22 @@ class Site:
         page = audrey.page
         without_suggestions(page)
         audrey.follow("Logs")
-        self.check_page(audrey, "logins")
+        self.check_page(audrey, "events")
+        page.get_by_label("App or API").fill("no-such-app")
+        page.get_by_label("Type").select_option("app login")
+        page.get_by_label("App or API").press("Enter")
+        audrey.shows("No app has this name.")
+        self.check_page(audrey, "events-rejected")
+        page.get_by_label("App or API").fill("wiki")
+        page.get_by_label("App or API").press("Enter")
+        audrey.shows("The log goes back to")
+        with page.expect_download() as download:
+            page.get_by_role("link", name="Export CSV").click()
+        rows = csv.DictReader(Path(download.value.path()).read_text(encoding="utf-8-sig").splitlines())
+        logins = {(row["username"], row["app"], row["outcome"], row["ip_address"]) for row in rows}
+        expected = {("ben", "wiki", "success", ""), ("ben", "wiki", "failure", "")}
+        console.expect(logins == expected, f"the file has the app's logins, without IP addresses: {logins}")
+        console.report("an auditor searches and exports an app's logins")
         audrey.follow("Reports")
         self.check_page(audrey, "report")
         page.get_by_label("App or API").fill("wiki")

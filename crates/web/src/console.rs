@@ -10,6 +10,7 @@ mod accounts;
 mod apps;
 mod authentication;
 mod cluster;
+mod events;
 mod file_forms;
 mod groups;
 mod history;
@@ -74,6 +75,8 @@ use crate::{
 /// maximum number of SSH keys fits.
 const FORM_BYTES_MAX: usize = 64 * 1024;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// Start of a CSV file. Without it, Excel does not read the file as UTF-8.
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// URL path at which password managers look for the form that changes a password (W3C, "A
 /// Well-Known URL for Changing Passwords").
@@ -109,7 +112,7 @@ enum Reply {
     /// CSV file that the browser saves under this name.
     Csv {
         name: &'static str,
-        content: Vec<u8>,
+        content: Body,
     },
     /// Another response, with these values of `Set-Cookie`.
     WithCookies(Box<Self>, Vec<String>),
@@ -128,15 +131,14 @@ impl Reply {
     /// must have the same length.
     fn csv(name: &'static str, records: impl IntoIterator<Item = Vec<String>>) -> Self {
         const MEMORY: &str = "a vector accepts records of equal length";
-        // Without a byte order mark, Excel does not read the file as UTF-8.
-        let mut writer = csv::Writer::from_writer(Vec::from("\u{feff}"));
+        let mut writer = csv::Writer::from_writer(Vec::from(BYTE_ORDER_MARK));
         for record in records {
             let cells = record.iter().map(|cell| with_text_mark(cell));
             writer.write_record(cells).expect(MEMORY);
         }
         Self::Csv {
             name,
-            content: writer.into_inner().expect(MEMORY),
+            content: writer.into_inner().expect(MEMORY).into(),
         }
     }
 
@@ -411,8 +413,8 @@ async fn authenticate(
             visitor,
             token_text,
             &parts.headers,
-            path,
-            route,
+            remote,
+            (path, route),
         )
     });
     Ok((caller, visit))

@@ -141,7 +141,7 @@ urls! {
         Restore = "restore",
         /// The page *Access report*.
         Report = "report",
-        Logins = "logins",
+        Events = "events",
         Changes = "changes",
         Revert = "revert",
         Cluster = "cluster",

@@ -98,8 +98,8 @@ desk-not-usable = nicht nutzbar
 ## Recent logins
 
 desk-logins = Letzte Anmeldungen
-desk-logins-lead = Jeder Server behält die letzten { $count } erfolgreichen und ebenso viele gescheiterte für { $duration }.
-desk-logins-missing = Die von { $servers } fehlen.
+desk-search-events = Alle Ereignisse durchsuchen
+desk-logins-missing = Die Anmeldungen von { $servers } fehlen.
 desk-time = Zeit
 desk-result = Ergebnis
 desk-way = Methode

@@ -96,7 +96,7 @@ desk-not-usable = not usable
 ## Recent logins
 
 desk-logins = Recent logins
-desk-logins-lead = Each server keeps the last { $count } successful logins, and the same number of failed logins, for { $duration }.
+desk-search-events = Search all events
 desk-logins-missing = Logins from { $servers } are missing.
 desk-time = Time
 desk-result = Result

@@ -98,8 +98,8 @@ desk-not-usable = no utilizable
 ## Recent logins
 
 desk-logins = Accesos recientes
-desk-logins-lead = Cada servidor guarda los últimos { $count } correctos y otros tantos fallidos durante { $duration }.
-desk-logins-missing = Faltan los de { $servers }.
+desk-search-events = Buscar en todos los eventos
+desk-logins-missing = Faltan los accesos de { $servers }.
 desk-time = Hora
 desk-result = Resultado
 desk-way = Método

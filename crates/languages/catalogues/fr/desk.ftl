@@ -98,8 +98,8 @@ desk-not-usable = inutilisable
 ## Recent logins
 
 desk-logins = Connexions récentes
-desk-logins-lead = Chaque serveur garde les { $count } dernières réussies et autant d’échouées pendant { $duration }.
-desk-logins-missing = Celles de { $servers } manquent.
+desk-search-events = Rechercher dans tous les événements
+desk-logins-missing = Les connexions de { $servers } manquent.
 desk-time = Heure
 desk-result = Résultat
 desk-way = Méthode

@@ -98,8 +98,8 @@ desk-not-usable = não utilizável
 ## Recent logins
 
 desk-logins = Acessos recentes
-desk-logins-lead = Cada servidor guarda os últimos { $count } bem-sucedidos e o mesmo número de falhas por { $duration }.
-desk-logins-missing = Faltam os de { $servers }.
+desk-search-events = Pesquisar todos os eventos
+desk-logins-missing = Faltam os acessos de { $servers }.
 desk-time = Hora
 desk-result = Resultado
 desk-way = Método

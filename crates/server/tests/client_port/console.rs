@@ -4,6 +4,7 @@ mod apis;
 mod apps;
 mod browsers;
 pub(crate) mod email;
+mod events;
 mod large_directories;
 mod lifecycle;
 mod links;

@@ -39,6 +39,7 @@ use self::group_picker::GroupPicker;
 use super::{
     Reply,
     authentication::{confirmation, tokens},
+    events,
     model::{fields::RejectedForm, subject},
     self_service::own_apps::APPS_MAX,
     visit::Visit,
@@ -319,6 +320,8 @@ pub(super) async fn page(
     let editable = &allowed.attributes;
     let details = details::section(visit, &reader, &app, editable, submitted.as_ref())?;
     page.add_tab("options", "Options", [details]);
+    let logins = events::app_section(visit, &reader, &app).await?;
+    page.add_tab("logins", "Logins", logins);
     page.tabs
         .push(PageLink::new("Provisioning", Url::Targets(app.id)));
     page.tabs

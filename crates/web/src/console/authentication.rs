@@ -5,7 +5,6 @@ pub(crate) mod confirmation;
 pub(crate) mod factor_reset;
 pub(crate) mod factors;
 pub(crate) mod links;
-pub(crate) mod logins;
 pub(crate) mod new_password;
 pub(crate) mod password_reset;
 pub(crate) mod recovery;

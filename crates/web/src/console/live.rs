@@ -15,7 +15,7 @@ use futures_util::stream;
 use http::{HeaderMap, Method, StatusCode, header, request::Parts};
 use parking_lot::Mutex;
 use quorid_directory::{ObjectId, Revision};
-use quorid_net::ports::{Remote, ShutdownPhase};
+use quorid_net::ports::ShutdownPhase;
 use quorid_service::{ClusterWatch, LoginCredentials};
 use tokio::{
     sync::watch,
@@ -111,18 +111,16 @@ pub(super) fn wants_events(parts: &Parts) -> bool {
 
 /// Responds with the event stream of a live page. For other pages, the response is the page itself.
 pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
-    let page = match routes::answer(&visit, &parts.headers).await {
-        Ok(Reply::Page(page)) if page.is_live => page,
+    match routes::answer(&visit, &parts.headers).await {
+        Ok(Reply::Page(page)) if page.is_live => {}
         Ok(answer) => return response(answer, &visit),
         Err(error) => {
             let page = problem::page_in(visit.language, &error);
             return response(Reply::Page(page), &visit);
         }
-    };
-    // `Remote` stands for the connection, which is closed if the browser stops reading the events.
-    let Some(remote) = parts.extensions.get::<Remote>() else {
-        return response(Reply::Page(page), &visit);
-    };
+    }
+    // The connection is closed if the browser stops reading the events.
+    let remote = visit.remote.clone();
     let Some(guard) = visit.web.live_pages.begin(visit.visitor.account.id) else {
         let text = "Too many pages with live updates are open. Close some tabs, or reload this \
             page to see changes.";

@@ -163,7 +163,7 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
         ("Provisioning", Url::Provisioning, is_admin),
     ];
     let logs = [
-        ("Logins", Url::Logins, is_auditor),
+        ("Events", Url::Events, is_auditor),
         ("Activity", Url::Changes, is_auditor),
     ];
     let cluster = [

@@ -33,7 +33,7 @@ fn description(role: Role) -> &'static str {
     match role {
         Role::Reader => "Sees all users and groups, with all their details.",
         Role::Auditor => {
-            "Sees everything a reader sees, plus access reports, logins and all changes. Cannot change anything."
+            "Sees everything a reader sees, plus access reports, events and all changes. Cannot change anything."
         }
         Role::HelpDesk => {
             "Also sets passwords, resets MFA and revokes sessions, but only for users without a \

@@ -13,13 +13,13 @@ use super::{
     authentication::{
         confirmation, factor_reset,
         factors::{self, FactorPage},
-        links, logins, requirements, tokens,
+        links, requirements, tokens,
     },
     cluster::{
         self,
         members::{self, ClusterAction},
     },
-    for_admins_only,
+    events, for_admins_only,
     groups::{joining, memberships, requests, review, rule},
     history::{changes, deleted},
     model::{
@@ -181,7 +181,7 @@ routes! {
     Deleted for Admitted { GET: deleted::list(visit).await? }
     Restore for Admitted { POST: deleted::restore(visit).await? }
     Report for Auditors { GET: reports::page(visit).await? }
-    Logins for Auditors { GET: logins::page(visit).await? }
+    Events for Auditors { GET: events::page(visit).await? }
     Changes for Admitted { GET: changes::latest(visit).await? }
     Revert for Admitted { POST: changes::revert(visit).await? }
 

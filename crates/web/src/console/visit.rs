@@ -10,6 +10,7 @@ use quorid_directory::{
     Time, ZONE,
 };
 use quorid_languages::Language;
+use quorid_net::ports::Remote;
 use quorid_service::{
     AllowedObjectActions, Caller, ChangeRequest, DeleteRequest, DirectoryService, LoginCredentials,
     ReadConsistency, Reader, ServiceError, SessionUser, SsoAvailability,
@@ -36,6 +37,8 @@ const ZONE_COOKIE: &str = "__Host-quorid-zone";
 pub(super) struct Visit {
     pub(super) web: Arc<Web>,
     pub(super) caller: Caller,
+    /// The connection of the request.
+    pub(super) remote: Remote,
     pub(super) visitor: SessionUser,
     /// URL path of the web console request, without `/console/`.
     pub(super) path: String,
@@ -67,8 +70,8 @@ impl Visit {
         visitor: SessionUser,
         session: &str,
         headers: &HeaderMap,
-        path: &str,
-        route: Option<(Path, &str)>,
+        remote: &Remote,
+        (path, route): (&str, Option<(Path, &str)>),
     ) -> Self {
         let browser_zone = cookies::get(headers, ZONE_COOKIE);
         Self {
@@ -78,6 +81,7 @@ impl Visit {
             language: web.language_of(&visitor.account, headers),
             web: Arc::clone(web),
             caller,
+            remote: remote.clone(),
             visitor,
             path: path.to_owned(),
             route: route.map(|(route, name)| (route, name.to_owned())),

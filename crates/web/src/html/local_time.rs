@@ -7,7 +7,11 @@
 //! - The value of a picker, an HTML input of the type `datetime-local`: a text without an offset,
 //!   such as `2026-12-31T19:00`.
 
-use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use jiff::{
+    Timestamp,
+    civil::{Date, DateTime},
+    tz::TimeZone,
+};
 use quorid_directory::Time;
 use quorid_languages::Language;
 
@@ -88,6 +92,15 @@ impl VisitorTimeZone {
         }
     }
 
+    /// The first moment of a day, limited to the range of `Time`.
+    pub(crate) fn start_of(&self, day: Date) -> Time {
+        match self.0.to_timestamp(day.into()) {
+            Ok(timestamp) => Time(timestamp.as_millisecond().try_into().unwrap_or(0)),
+            Err(_) if day.year() < 0 => Time(0),
+            Err(_) => Time::NEVER,
+        }
+    }
+
     /// Converts the value of a picker to a time. `None` if it is empty or invalid.
     pub(crate) fn picker_to_time(&self, text: &str) -> Option<Time> {
         let timestamp: Timestamp = self.picker_to_value(text).parse().ok()?;
@@ -129,6 +142,15 @@ mod tests {
         for own in ["2026-12-31T18:00:00Z", "2026-12-31T18:00:00+09:00", "soon"] {
             assert_eq!(berlin.picker_to_value(own), own);
         }
+    }
+
+    #[test]
+    fn a_day_begins_at_midnight_in_the_zone() {
+        let tokyo = VisitorTimeZone::first_known(["Asia/Tokyo"]);
+        let start = |day: &str| tokyo.start_of(day.parse().unwrap());
+        assert_eq!(tokyo.format(start("2027-01-01")), "2027-01-01 00:00:00 JST");
+        assert_eq!(start("1900-01-01"), Time(0));
+        assert!(start("9999-12-31") > start("9999-01-01"));
     }
 
     #[test]

@@ -14,12 +14,12 @@ use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
 
 pub(crate) use self::activity::end_sessions;
-pub(crate) use self::logins::login_row;
 use super::invitations;
 use crate::{
     console::{
         apps::{self, reports},
         authentication::{factor_reset, links, new_password},
+        events,
         groups::{memberships, review},
         model::{
             lists::columns::AccountState,
@@ -112,6 +112,11 @@ async fn add_tabs(page: &mut Page, visit: &Visit, subject: &Subject) -> Result<(
         language.text("desk-security"),
         activity.security,
     );
+    // Auditors may not open the page of an app, so its service account shows the logins too.
+    if is_oauth_client(account) {
+        let logins = events::app_section(visit, reader, account).await?;
+        page.add_tab("logins", "Logins", logins);
+    }
     if subject.allowed.history {
         let history = Url::AccountHistory(account.id);
         page.tabs

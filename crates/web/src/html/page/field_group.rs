@@ -59,6 +59,7 @@ fn badge(field: &HtmlFormField) -> Option<String> {
         | FormInputType::File
         | FormInputType::Checkboxes(_)
         | FormInputType::DateTime
+        | FormInputType::Date
         | FormInputType::Color => has_text,
     };
     is_set.then(|| field.label.clone())

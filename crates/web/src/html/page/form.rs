@@ -166,6 +166,8 @@ pub(crate) enum FormInputType {
     Choice(Vec<(String, String)>),
     /// Picker for a date and a time of day, without a time zone.
     DateTime,
+    /// Picker for a day.
+    Date,
     Color,
 }
 
@@ -324,6 +326,7 @@ impl HtmlFormField {
             FormInputType::Password | FormInputType::NewPassword => Some("password"),
             FormInputType::File => Some("file"),
             FormInputType::DateTime => Some("datetime-local"),
+            FormInputType::Date => Some("date"),
             FormInputType::Color => Some("color"),
             FormInputType::Checkbox { .. } => Some("checkbox"),
             FormInputType::Lines | FormInputType::Choice(_) | FormInputType::Checkboxes(_) => None,

@@ -1,14 +1,13 @@
 //! The section of an account's page with its recent logins.
 
-use quorid_directory::{DirectoryObject, ObjectSelector};
-use quorid_languages::Language;
+use quorid_directory::{DirectoryObject, ObjectSelector, Role};
 use quorid_service::{
-    Interface, LoginEntry, LoginFailure, LoginWay, ReadConsistency, RecentLogins, ServiceError,
+    Interface, LoginEntry, LoginFailure, LoginWay, ReadConsistency, ServiceError,
 };
 
 use super::{SECURITY_TAB, activity::ROWS_MAX};
 use crate::{
-    console::visit::Visit,
+    console::{events, visit::Visit},
     html::page::{HtmlTable, HtmlTableCell, Page, PageLink, PageSection, TAB, Tone},
     url::Url,
 };
@@ -39,18 +38,14 @@ pub(super) async fn section(
         page.problems
             .push((language.format("desk-last-login-failed", &values), link));
     }
-    let retention = language.duration(RecentLogins::KEPT_MS);
-    let mut lead = language.plural(
-        "desk-logins-lead",
-        RecentLogins::OF_ACCOUNT_MAX as u64,
-        &[("duration", &retention)],
-    );
+    let mut section = PageSection::new(language.text("desk-logins"));
     if !recent.missing_servers.is_empty() {
-        lead.push(' ');
-        lead += &language.format(
-            "desk-logins-missing",
-            &[("servers", &recent.missing_servers.join(", "))],
-        );
+        let servers = recent.missing_servers.join(", ");
+        section = section.lead(language.format("desk-logins-missing", &[("servers", &servers)]));
+    }
+    if visit.has(Role::Auditor) {
+        let url = events::account_url(account);
+        section = section.quiet_action(language.text("desk-search-events"), url);
     }
     let has_addresses = recent.entries.iter().any(|entry| entry.address.is_some());
     // The last column, the IP address, is left out if no entry has one.
@@ -73,18 +68,13 @@ pub(super) async fn section(
     let table = HtmlTable::new(
         head,
         language.text("desk-there-are-none"),
-        entries.map(|entry| login_row(visit, language, entry)),
+        entries.map(|entry| login_row(visit, entry)),
     );
-    Ok(PageSection::new(language.text("desk-logins"))
-        .lead(lead)
-        .table(table))
+    Ok(section.table(table))
 }
 
-pub(crate) fn login_row(
-    visit: &Visit,
-    language: Language,
-    entry: &LoginEntry,
-) -> Vec<HtmlTableCell> {
+fn login_row(visit: &Visit, entry: &LoginEntry) -> Vec<HtmlTableCell> {
+    let language = visit.language;
     let badge = match entry.failure {
         Some(failure) => Tone::Bad.badge(language.text(failure_message(failure))),
         None => Tone::Good.badge(language.text("desk-logged-in")),
