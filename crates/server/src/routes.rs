@@ -45,7 +45,7 @@ pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
         .merge(probe_router(probes(), web))
         .merge(json::router(frontend))
         .merge(quorid_scim::router(frontend))
-        .merge(fail_fast::wrap(web.router(), frontend))
+        .merge(fail_fast::wrap(web.router(), web))
 }
 
 /// Creates the routes of the HTTPS port: those of the proxy port, and gRPC for authenticated clients,
@@ -60,7 +60,7 @@ pub(crate) fn public_router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router 
     probe_router(probes, web)
         .merge(json::router(frontend))
         .merge(quorid_scim::router(frontend))
-        .merge(fail_fast::wrap(web.router(), frontend))
+        .merge(fail_fast::wrap(web.router(), web))
 }
 
 fn probe_router(probes: impl IntoIterator<Item = Probe>, web: &Arc<Web>) -> Router {

@@ -17,6 +17,7 @@ mod history;
 mod live;
 mod model;
 mod navigation;
+mod outage;
 mod overview;
 mod permissions;
 mod providers;
@@ -256,13 +257,17 @@ async fn handle(State(web): State<Arc<Web>>, request: Request) -> Response {
     let (mut response, permit) = envelope
         .run(responding, error_response, response_code)
         .await;
+    add_security_headers(&mut response);
+    response.map(|body| hold_until_sent(body, permit))
+}
+
+fn add_security_headers(response: &mut Response) {
+    let headers = response.headers_mut();
     for (name, value) in HEADERS {
-        let headers = response.headers_mut();
         if !headers.contains_key(name) {
             headers.insert(name, HeaderValue::from_static(value));
         }
     }
-    response.map(|body| hold_until_sent(body, permit))
 }
 
 /// Adds the path under which a reverse proxy serves the console, if any, to a redirect.
@@ -340,6 +345,10 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         Ok((caller, _)) => {
             respond_unauthenticated(web, caller, language, &parts, (route, path), &query, form)
                 .await
+        }
+        Err(error) if problem::is_majority_lost(&error) => {
+            let page = outage::with_advice(outage::page(language), web, &parts.headers);
+            Ok(Box::pin(page).await.into())
         }
         Err(error) => Err(error),
     };
@@ -445,7 +454,8 @@ async fn respond_unauthenticated(
         }
         (Some(Path::ConsoleLogin), None) => {
             let forms = LoginForms::from_parameters(web, language, query);
-            Ok(Reply::LoginPage(forms.first_page(/* name */ "")))
+            let page = forms.first_page(/* name */ "");
+            Ok(Reply::LoginPage(outage::with_warning(page, web)))
         }
         // Log out even if the session has timed out: the user may still be logged in to its apps.
         (Some(Path::ConsoleLogout), Some(_)) => {

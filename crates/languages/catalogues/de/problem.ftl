@@ -14,6 +14,7 @@ problem-other-session = Es wurde nichts geändert: Das Formular gehört zu einer
 problem-other-site = Es wurde nichts geändert: Das Formular kam von einer anderen Website. Öffnen Sie /console und senden Sie es von dort.
 problem-too-many-requests = Zu viele Anfragen von Ihrer Adresse sind noch in Bearbeitung. Versuchen Sie es gleich noch einmal.
 problem-timed-out = Die Anfrage hat zu lange gedauert. Prüfen Sie, ob Ihre Änderung übernommen wurde, bevor Sie sie wiederholen.
+problem-no-majority = Dieser Server erreicht die Mehrheit der Server nicht, daher sind Anmeldungen und Änderungen gerade nicht möglich. Gespeicherte Änderungen gehen nicht verloren. Versuchen Sie es gleich noch einmal. Wenn das Problem anhält, muss ein Administrator die Server starten oder wieder verbinden.
 problem-throttled = Zu viele falsche Passwörter. Warten Sie { $duration } und versuchen Sie es dann noch einmal.
 problem-wrong-password = Das Passwort ist falsch.
 problem-password-expired = Das Passwort ist abgelaufen oder muss geändert werden. Ändern Sie es im Verzeichnis Ihrer Organisation und melden Sie sich dann mit dem neuen an.

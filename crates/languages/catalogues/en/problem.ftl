@@ -12,6 +12,7 @@ problem-other-session = Nothing was changed: the form belongs to another session
 problem-other-site = Nothing was changed: the form came from another site. Open /console and submit the form from there.
 problem-too-many-requests = Too many requests from your IP address are still being processed. Try again in a moment.
 problem-timed-out = The request timed out. Check whether your change was made before you repeat it.
+problem-no-majority = This server cannot reach a majority of the servers, so logins and changes are on hold. Saved changes are not lost. Try again in a moment. If this continues, an administrator must start or reconnect the servers.
 problem-throttled = Too many wrong passwords. Try again in { $duration }.
 # English pages show the server's own message instead of the following ones.
 problem-wrong-password = The password is wrong.

@@ -14,6 +14,7 @@ problem-other-session = No se ha cambiado nada: el formulario pertenece a otra s
 problem-other-site = No se ha cambiado nada: el formulario procede de otro sitio. Abre /console y envíalo desde allí.
 problem-too-many-requests = Aún se están procesando demasiadas solicitudes de tu dirección. Inténtalo de nuevo en un momento.
 problem-timed-out = La solicitud ha tardado demasiado. Comprueba si se hizo el cambio antes de repetirlo.
+problem-no-majority = Este servidor no puede conectar con la mayoría de los servidores, así que por ahora no es posible iniciar sesión ni hacer cambios. Los cambios guardados no se pierden. Inténtalo de nuevo en unos instantes. Si el problema continúa, un administrador debe iniciar o volver a conectar los servidores.
 problem-throttled = Demasiadas contraseñas incorrectas. Inténtalo de nuevo dentro de { $duration }.
 problem-wrong-password = La contraseña es incorrecta.
 problem-password-expired = La contraseña ha caducado o debe cambiarse. Cámbiala en el directorio de tu organización e inicia sesión con la nueva.

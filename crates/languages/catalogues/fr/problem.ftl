@@ -14,6 +14,7 @@ problem-other-session = Rien n’a été modifié : le formulaire appartient à
 problem-other-site = Rien n’a été modifié : le formulaire provient d’un autre site. Ouvrez /console et envoyez-le depuis cette page.
 problem-too-many-requests = Trop de requêtes provenant de votre adresse sont en cours. Réessayez dans un instant.
 problem-timed-out = La requête a pris trop de temps. Vérifiez si votre modification a été prise en compte avant de recommencer.
+problem-no-majority = Ce serveur ne parvient pas à joindre la majorité des serveurs. Les connexions et les modifications sont donc suspendues. Les modifications enregistrées ne sont pas perdues. Réessayez dans un instant. Si le problème persiste, un administrateur doit démarrer ou reconnecter les serveurs.
 problem-throttled = Trop de mots de passe incorrects. Réessayez dans { $duration }.
 problem-wrong-password = Le mot de passe est incorrect.
 problem-password-expired = Le mot de passe a expiré ou doit être changé. Changez-le dans l’annuaire de votre organisation, puis connectez-vous avec le nouveau.

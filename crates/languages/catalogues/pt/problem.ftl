@@ -14,6 +14,7 @@ problem-other-session = Nada foi alterado: o formulário pertence a outra sessã
 problem-other-site = Nada foi alterado: o formulário veio de outro site. Abra /console e envie-o por lá.
 problem-too-many-requests = Ainda há muitas solicitações do seu endereço em andamento. Tente novamente em instantes.
 problem-timed-out = A solicitação demorou demais. Verifique se a alteração foi feita antes de repeti-la.
+problem-no-majority = Este servidor não consegue se conectar à maioria dos servidores, por isso os acessos e as alterações estão suspensos. As alterações salvas não serão perdidas. Tente novamente em instantes. Se o problema continuar, um administrador deve iniciar ou reconectar os servidores.
 problem-throttled = Muitas senhas incorretas. Tente novamente em { $duration }.
 problem-wrong-password = A senha está incorreta.
 problem-password-expired = A senha expirou ou precisa ser alterada. Altere-a no diretório da sua organização e entre com a nova senha.

@@ -12,10 +12,10 @@ use axum::{
     middleware::{self, Next},
     response::{IntoResponse as _, Response},
 };
-use http::{HeaderValue, Method, StatusCode, header};
-use quorid_frontend::Frontend;
+use http::{Method, StatusCode, header};
 use quorid_net::ports::Remote;
 use quorid_service::NotReady;
+use quorid_web::Web;
 use tokio::time::sleep;
 
 /// Header with which a reverse proxy says that it tries another server after a 503. Its value is
@@ -24,27 +24,23 @@ const HEADER: &str = "quorid-if-not-ready";
 /// Time for an API request to succeed from local state, as for JWKS or `sso.stale_reads`.
 const GRACE: Duration = Duration::from_millis(200);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-const TEXT: &str = "This server is cut off from the others. Reload the page in a moment.\n";
+const TEXT: &str = "This server cannot reach a majority of the servers. Try again in a moment.\n";
 
 /// Adds the middleware to `routes`. It applies on the HTTPS port, if the server has a floating IP,
 /// or if the request asks for it with [`HEADER`].
-pub(super) fn wrap(routes: Router, frontend: &Arc<Frontend>) -> Router {
+pub(super) fn wrap(routes: Router, web: &Arc<Web>) -> Router {
     routes.layer(middleware::from_fn_with_state(
-        Arc::clone(frontend),
+        Arc::clone(web),
         reject_if_cut_off,
     ))
 }
 
-async fn reject_if_cut_off(
-    State(frontend): State<Arc<Frontend>>,
-    request: Request,
-    next: Next,
-) -> Response {
+async fn reject_if_cut_off(State(web): State<Arc<Web>>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let remote = request.extensions().get::<Remote>();
     let can_fail_over = remote.is_some_and(|remote| remote.port == "https")
         || headers.get(HEADER).is_some_and(|value| value == "refuse")
-        || !frontend.entrance.floating_ip().is_empty();
+        || !web.entrance.floating_ip().is_empty();
     if !can_fail_over {
         return next.run(request).await;
     }
@@ -53,13 +49,14 @@ async fn reject_if_cut_off(
         .and_then(|value| value.to_str().ok());
     let is_page = accept.is_some_and(|accept| accept.contains("text/html"));
     let should_reload = is_page && request.method() == Method::GET;
+    let page_headers = is_page.then(|| headers.clone());
     let until_cut_off = async {
         // Pages get no grace period, because a login page from stale state would have a challenge
         // that other servers reject.
         if !is_page {
             sleep(GRACE).await;
         }
-        while frontend.service.cluster().check_ready() != Err(NotReady::NoLeader) {
+        while web.service.cluster().check_ready() != Err(NotReady::NoLeader) {
             sleep(POLL_INTERVAL).await;
         }
     };
@@ -70,15 +67,13 @@ async fn reject_if_cut_off(
         () = until_cut_off => {}
         response = next.run(request) => return response,
     }
+    let response = match page_headers {
+        Some(headers) => Box::pin(web.no_majority_response(&headers, should_reload)).await,
+        None => (StatusCode::SERVICE_UNAVAILABLE, TEXT).into_response(),
+    };
     let headers = [
         (header::RETRY_AFTER, "1"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    let mut response = (StatusCode::SERVICE_UNAVAILABLE, headers, TEXT).into_response();
-    if should_reload {
-        response
-            .headers_mut()
-            .insert(header::REFRESH, HeaderValue::from_static("1"));
-    }
-    response
+    (headers, response).into_response()
 }

@@ -9,6 +9,7 @@ mod large_directories;
 mod lifecycle;
 mod links;
 mod lists;
+mod outages;
 mod passwords;
 mod permissions;
 pub(crate) mod sources;

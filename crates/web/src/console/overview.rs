@@ -36,12 +36,17 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             .link("Import a file", Url::Import);
     }
     // Run these concurrently, because each may wait for an unresponsive server.
-    let (logins, servers, attention) = tokio::join!(
+    let (logins, servers, checks) = tokio::join!(
         logins(visit),
         visit.web.all_servers(),
-        Box::pin(attention::sections(visit, language))
+        attention::checks(visit)
     );
-    let (attention, setup) = attention?;
+    let is_server_lost = servers.as_ref().is_ok_and(|servers| {
+        let mut members = servers.members.iter();
+        members.any(|member| member.status_report.is_err())
+    });
+    let sections = attention::sections(visit, language, checks?, is_server_lost);
+    let (attention, setup) = Box::pin(sections).await?;
     page.sections.push(attention);
     page.sections.push(figures(visit, language).await?);
     if visit.has(Role::Operator) {

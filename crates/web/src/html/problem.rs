@@ -36,6 +36,14 @@ pub(crate) fn is_conflict(error: &ServiceError) -> bool {
     matches!(error, ServiceError::Rejected { rejection, .. } if matches!(rejection, Rejection::VersionMismatch { .. }))
 }
 
+/// Whether the request has failed because this server cannot reach a majority of the servers.
+pub(crate) fn is_majority_lost(error: &ServiceError) -> bool {
+    matches!(
+        error,
+        ServiceError::Unavailable(ServerUnavailable::NoQuorum)
+    )
+}
+
 /// Creates the web console page for an error.
 pub(crate) fn page_in(language: Language, error: &ServiceError) -> Page {
     let title = match status(error) {
@@ -67,6 +75,7 @@ pub(crate) fn text_in(language: Language, error: &ServiceError) -> String {
         ServiceError::Denied(AccessDenied::WrongPassword) => "problem-wrong-password",
         ServiceError::Denied(AccessDenied::PasswordExpired) => "problem-password-expired",
         ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => "problem-timed-out",
+        ServiceError::Unavailable(ServerUnavailable::NoQuorum) => "problem-no-majority",
         ServiceError::SourceUnavailable => "problem-source-unavailable",
         ServiceError::Rejected { rejection, .. } if let Some(id) = rejection_id(rejection) => id,
         _ => match status(error) {
@@ -148,6 +157,9 @@ fn weak_password(language: Language, why: WeakPasswordReason) -> String {
 pub(crate) fn text(error: &ServiceError) -> String {
     if is_conflict(error) {
         return Language::ENGLISH.text("problem-conflict").to_owned();
+    }
+    if is_majority_lost(error) {
+        return Language::ENGLISH.text("problem-no-majority").to_owned();
     }
     let message = sentence(&error.to_string());
     let advice = match error {

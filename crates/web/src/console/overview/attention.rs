@@ -21,15 +21,21 @@ use crate::{
     url::Url,
 };
 
+/// Runs the checks, which only admins get.
+pub(super) async fn checks(visit: &Visit) -> Result<Vec<Check>, ServiceError> {
+    if !visit.has(Role::Operator) {
+        return Ok(Vec::new());
+    }
+    Box::pin(visit.web.run_checks(&visit.caller, STATUS_AGE_MAX)).await
+}
+
 /// Creates the list, and for an admin the list of the remaining setup steps.
 pub(super) async fn sections(
     visit: &Visit,
     language: Language,
+    mut checks: Vec<Check>,
+    is_server_lost: bool,
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
-    let mut checks = Vec::new();
-    if visit.has(Role::Operator) {
-        checks = Box::pin(visit.web.run_checks(&visit.caller, STATUS_AGE_MAX)).await?;
-    }
     let is_about_admins = |check: &Check| check.topic == Topic::AdminRecovery;
     // A missing admin recovery does not fail `quorid doctor`, but can lock everybody out, so show
     // it as a warning.
@@ -38,8 +44,17 @@ pub(super) async fn sections(
             check.status = Status::Warning;
         }
     }
-    // List the checks of admin recovery first.
-    checks.sort_by_key(|check| !is_about_admins(check));
+    // A lost server is only a warning for `quorid doctor`, but the next loss may stop all logins.
+    for check in &mut checks {
+        if is_server_lost && check.topic == Topic::Quorum && check.status == Status::Warning {
+            check.status = Status::Failed;
+        }
+    }
+    // Lost servers head the list, where they are never folded. Admin recovery follows.
+    checks.sort_by_key(|check| {
+        let is_outage = check.topic == Topic::Quorum && check.status == Status::Failed;
+        (!is_outage, !is_about_admins(check))
+    });
     let with_status = |status, tone| {
         let checks = checks.iter().filter(move |check| check.status == status);
         checks.map(move |check| step(visit, check, tone))
@@ -154,8 +169,9 @@ fn step(visit: &Visit, check: &Check, tone: Tone) -> Step {
 /// Returns the page with the fix, if the console has one.
 fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
     let is_setup = check.status == Status::Todo;
+    let has_few_servers = || visit.service().cluster().watch().borrow().servers.len() < 3;
     Some(match check.topic {
-        Topic::Quorum if visit.service().cluster().watch().borrow().servers.len() < 3 => {
+        Topic::Quorum if check.status != Status::Failed && has_few_servers() => {
             PageLink::new("Add a server", Url::Invite)
         }
         Topic::PublicUrl | Topic::Failover if is_setup => {
