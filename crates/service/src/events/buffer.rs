@@ -207,13 +207,16 @@ impl Buffer {
 
     /// Turns all waiting events into batches.
     pub(super) fn seal(&self, new_request_id: impl Fn() -> RequestId) {
-        let waiting = mem::take(&mut self.queue.lock().waiting);
-        let events = in_order(waiting.into_iter().collect());
+        // One lock, so that readers of the backlog never miss the events.
+        let mut queue = self.queue.lock();
+        let events = in_order(queue.waiting.drain().collect());
+        queue.waiting.shrink_to(events.len());
+        queue.sealed += events.len();
         let batches = events.chunks(Step::EVENTS_MAX).map(|events| Batch {
             request: new_request_id(),
             events: events.into(),
         });
-        self.push_batches(batches.collect());
+        queue.batches.extend(batches);
     }
 
     pub(super) fn push_batches(&self, batches: Vec<Batch>) {
