@@ -3,7 +3,7 @@
 use quorid_directory::delegation::Step;
 use quorid_runtime::audit::AuditLine;
 
-use super::{adding, removing, selector_line};
+use super::operations::{adding, removing, selector_line};
 
 /// Returns the action and the details of a step.
 pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {

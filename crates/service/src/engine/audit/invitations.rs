@@ -4,7 +4,7 @@
 use quorid_directory::{DeliveryOutcome, InvitationStep};
 use quorid_runtime::audit::AuditLine;
 
-use super::truncate_names;
+use super::operations::truncate_names;
 
 /// Returns the action and the details of a step.
 pub(super) fn line(step: &InvitationStep) -> (&'static str, AuditLine) {

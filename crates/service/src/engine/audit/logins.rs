@@ -5,7 +5,7 @@ use quorid_directory::{
 };
 use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
 
-use super::{object_line, selector_line};
+use super::operations::{object_line, selector_line};
 use crate::{Audit, Caller, ServiceError, authentication::guard::LoginAttempt};
 
 impl Audit<'_> {

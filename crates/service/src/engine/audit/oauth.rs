@@ -4,7 +4,7 @@ use quorid_directory::{ChangeAuthor, DirectoryObject};
 use quorid_oidc::OauthAccessTokenClaims;
 use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
 
-use super::object_line;
+use super::operations::object_line;
 use crate::{Audit, AuthenticatedClient, Caller};
 
 /// Maximum length of a client id in a line, in characters.

@@ -7,7 +7,7 @@ use quorid_directory::{
 };
 use quorid_runtime::audit::AuditLine;
 
-use super::{account_id_line, adding, created, named, removing, selector_line};
+use super::operations::{account_id_line, adding, created, named, removing, selector_line};
 
 /// Returns the action of a step, and its line.
 pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
