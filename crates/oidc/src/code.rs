@@ -96,6 +96,9 @@ pub struct AuthorizationCode {
     pub acr: String,
     /// Time at which the code was issued, in ms since 1970.
     pub issued_at_ms: u64,
+    /// Network address of the browser that got the code; empty if it is unknown.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub browser: String,
 }
 
 /// Reason why an encrypted authorization code or pending authorization request is refused.
@@ -153,6 +156,7 @@ impl AuthorizationCode {
             proof_key: request.proof_key.clone(),
             authenticated_at_ms,
             issued_at_ms,
+            browser: String::new(),
         }
     }
 

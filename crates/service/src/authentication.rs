@@ -53,7 +53,7 @@ use crate::{Caller, DirectoryService};
 /// Result of a successful authentication.
 pub(crate) struct Authenticated {
     pub(crate) principal: Principal,
-    /// Whether the same credentials were accepted recently, so that no audit line was written.
+    /// Whether the same credentials were accepted recently, so that no login was recorded.
     pub(crate) is_repeat: bool,
 }
 

@@ -235,7 +235,10 @@ impl Cluster<'_> {
         let describe = |backup: &StateBackupReader, line: &mut AuditLine| {
             line.revision = backup.metadata.revision.0
         };
-        let backup = audit.execute(line, start_backup, describe).await?;
+        let event = audit.cluster_event(caller, &principal, "backup", "");
+        let started = audit.execute(line, start_backup, describe).await;
+        event.finish(&started);
+        let backup = started?;
         let revision = backup.metadata.revision;
         info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
         Ok(backup)
@@ -541,9 +544,14 @@ impl Cluster<'_> {
             .authorize_admin(caller, "sending a test email")
             .await?;
         if !caller.dry_run {
+            let line = AuditLine {
+                action: "test_mail",
+                display_name: to.to_owned(),
+                ..AuditLine::default()
+            };
             service
                 .audit()
-                .record_admin_action(caller, &principal, "test_mail", to, Vec::new());
+                .record_admin_action(caller, &principal, "", line);
         }
         Ok(())
     }
@@ -570,7 +578,10 @@ impl Cluster<'_> {
         } else {
             let audit = self.service.audit();
             let line = audit.cluster_line(caller, &principal, action, server);
-            audit.execute(line, change, |(), _| {}).await?;
+            let event = audit.cluster_event(caller, &principal, action, server);
+            let changed = audit.execute(line, change, |(), _| {}).await;
+            event.finish(&changed);
+            changed?;
         }
         Ok(self.observed())
     }

@@ -16,7 +16,7 @@ use quorid_runtime::turns::{SEARCHES, turn};
 use super::{
     AtRevision, Caller, ChangeRequest, DeleteRequest, DirectoryService, ListPage, PAGE_BYTES_MAX,
     ReadConsistency, ServiceError, VisibleObject,
-    engine::{audit::refused, keys::KeyedRequest},
+    engine::{audit::Attempt, keys::KeyedRequest},
     model::objects::find_existing,
 };
 
@@ -159,9 +159,10 @@ impl Groups<'_> {
                 continue;
             }
             let permission = permissions.check_permission(caller, &view, &principal, action);
+            let attempt = || Attempt::action(action, WHAT);
             self.service
                 .audit()
-                .record_refusal(caller, || refused(action, WHAT), permission)?;
+                .record_refusal(caller, Some(&principal), attempt, permission)?;
         }
         Ok(principal)
     }

@@ -90,6 +90,14 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether the step that denied the login has recorded that, with the user.
+    pub(crate) fn has_login_event(&self) -> bool {
+        matches!(
+            self,
+            Self::Protocol(ProtocolError::NotAdmitted(_)) | Self::Refused(Refusal::AccountInactive)
+        )
+    }
+
     /// The error for a client whose credential, which `what` names, was not verified.
     fn for_client(&self, what: &str) -> OauthError {
         let code = if matches!(self, Self::Unreachable(_)) {

@@ -341,6 +341,7 @@ impl<'a> LoginForms<'a> {
         // An invalid username or password cannot belong to an account, so the visitor gets the same
         // error as for a wrong password.
         let (Some(username), Some(password)) = (username, password) else {
+            service.logins().record_malformed(caller);
             return Err(ServiceError::from(AccessDenied::WrongPassword).into());
         };
         let by_password = caller

@@ -336,16 +336,16 @@ impl SsoHttpRequest {
         self.service().time().0
     }
 
-    /// Writes a client's denied request to the audit log.
+    /// Records a client's denied request.
     fn audit_denial(&self, action: &'static str, client_id: &str, reason: &dyn Display) {
         let audit = self.service().audit();
         audit.client_refused(&self.caller, action, client_id, reason);
     }
 
-    /// Records a user's login to an app, or the reason why it failed.
-    fn record_login(&self, user: &SessionUser, app: &SsoApp, failure: Option<LoginFailure>) {
+    /// Records that a user may not open an app.
+    fn deny_login(&self, user: &SessionUser, app: &SsoApp, failure: LoginFailure, reason: &str) {
         let logins = self.service().logins();
-        logins.app_visited(&self.caller, user.account.id, app, failure);
+        logins.app_denied(&self.caller, user, app, failure, reason);
     }
 
     /// Encrypts an authorization request for a URL or a form.

@@ -33,6 +33,8 @@ pub struct AuditLine {
     #[serde(skip_serializing_if = "is_empty")]
     pub reason: String,
     #[serde(skip_serializing_if = "is_empty")]
+    pub failure: &'static str,
+    #[serde(skip_serializing_if = "is_empty")]
     pub actor: String,
     #[serde(skip_serializing_if = "is_empty")]
     pub actor_login_name: String,
@@ -42,6 +44,14 @@ pub struct AuditLine {
     pub token_label: String,
     #[serde(skip_serializing_if = "is_empty")]
     pub address: String,
+    #[serde(skip_serializing_if = "is_empty")]
+    pub interface: &'static str,
+    #[serde(skip_serializing_if = "is_empty")]
+    pub method: &'static str,
+    #[serde(skip_serializing_if = "is_empty")]
+    pub session: String,
+    #[serde(skip_serializing_if = "is_empty")]
+    pub app: String,
     #[serde(skip_serializing_if = "is_empty")]
     pub kind: String,
     #[serde(skip_serializing_if = "is_empty")]

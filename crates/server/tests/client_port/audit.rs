@@ -45,6 +45,7 @@ fn steady(mut line: Value) -> Value {
             .as_str()
             .is_some_and(|text| text.starts_with("127.0.0.1:"))
     );
+    assert_eq!(fields.remove("interface"), Some("api".into()));
     for field in ["id", "revision", "request_id"] {
         if let Some(value) = fields.get_mut(field) {
             *value = "some".into();
@@ -93,15 +94,23 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     for (password, outcome) in [("hidden guess", "refused"), ("my own secret", "done")] {
         let checked = anyone.check_password(check("ana", password)).await;
         assert_eq!(checked.is_ok(), outcome == "done");
-        let expected = json!({
+        let mut expected = json!({
             "action": "login", "outcome": outcome, "kind": "account", "id": "some", "display_name": "ana",
+            "method": "password",
         });
+        if outcome == "refused" {
+            expected["failure"] = "wrong_password".into();
+            expected["reason"] = "wrong password".into();
+        }
         assert_eq!(next(&mut audit, "login").await, expected);
     }
 
     // The password was typed into the field for the username.
     refusal(anyone.check_password(check("top-secret", "ana")).await);
-    let expected = json!({ "action": "login", "outcome": "refused" });
+    let expected = json!({
+        "action": "login", "outcome": "refused", "method": "password", "failure": "wrong_password",
+        "reason": "wrong password",
+    });
     assert_eq!(next(&mut audit, "login").await, expected);
 
     let group = CreateGroupRequest {
@@ -119,8 +128,8 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     );
     assert_eq!(code, Code::PermissionDenied);
     let expected = json!({
-        "action": "create", "outcome": "refused", "actor_login_name": "ana", "kind": "group",
-        "display_name": "friends",
+        "action": "create", "outcome": "refused", "actor": "account some", "actor_login_name": "ana",
+        "kind": "group", "display_name": "friends",
         "reason": "creating a group: this is for user managers and admins only",
     });
     assert_eq!(next(&mut audit, "create").await, expected);

@@ -18,6 +18,7 @@ mod console;
 mod delegation;
 mod devices;
 mod discovery;
+mod event_recording;
 mod factors;
 mod forward_auth;
 mod growth;

@@ -4,8 +4,8 @@
 //! These are the tokens that the directory stores. Among the signed access tokens of single
 //! sign-on, that is only those for the admin API.
 //!
-//! The use of a token is recorded at intervals: every few minutes in the audit log, and once a day
-//! in the replicated state. Requests do not wait for that.
+//! The use of a token is recorded at intervals: every few minutes as a login, and once a day in
+//! the token's record. Requests do not wait for that.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -78,7 +78,7 @@ impl Authenticator<'_> {
             return Err(factors.deny_without_mfa(caller, &account, LoginWay::Token, denial));
         }
         drop(view);
-        self.accept_token(caller, &token, &account)
+        Ok(self.accept_token(caller, &token, &account))
     }
 
     /// Authenticates a client by an admin access token, using this server's state.
@@ -98,7 +98,7 @@ impl Authenticator<'_> {
         if !self.service.sso().admits_admin_token(text).await? {
             return Err(self.reject_token(caller, presented).await);
         }
-        self.accept_token(caller, &token, &account)
+        Ok(self.accept_token(caller, &token, &account))
     }
 
     /// Accepts a verified token, and records its use unless that was done recently.
@@ -107,7 +107,7 @@ impl Authenticator<'_> {
         caller: &Caller,
         token: &AccountToken,
         account: &DirectoryObject,
-    ) -> Result<Authenticated, ServiceError> {
+    ) -> Authenticated {
         let principal = Principal::Token {
             id: token.id,
             account: account.id,
@@ -115,20 +115,18 @@ impl Authenticator<'_> {
         let uses = &self.state.token_uses;
         let is_due = uses.record_if_due(token.id, Instant::now());
         if is_due {
-            let audit = self.service.audit();
-            audit.record_known_login(caller, &principal)?;
             // If the cluster cannot store the day of this use now, it stores that of the next one.
             if token.should_propose_use(self.service.clock.now()) {
                 self.propose_use(caller, token.id);
             }
             self.service
                 .logins()
-                .token_accepted(caller, account.id, token.purpose);
+                .token_accepted(caller, account.id, token.id, token.purpose);
         }
-        Ok(Authenticated {
+        Authenticated {
             principal,
             is_repeat: !is_due,
-        })
+        }
     }
 
     /// Returns the token and its account if the token is valid for this purpose, and the account
@@ -167,24 +165,18 @@ impl Authenticator<'_> {
 
     /// Counts an invalid access token like a wrong password from the same address, unless it is
     /// genuine and has expired. Returns the error for the client.
-    pub(crate) async fn reject_token(
-        self,
-        caller: &Caller,
-        presented: &PresentedToken,
-    ) -> ServiceError {
-        if let Err(error) = self.service.logins().token_refused(caller, presented) {
-            return error;
-        }
-        let is_expired = match self.is_expired_api_token(presented) {
-            Ok(is_expired) => is_expired,
+    async fn reject_token(self, caller: &Caller, presented: &PresentedToken) -> ServiceError {
+        let counted = match self.is_expired_api_token(presented) {
+            Ok(true) => Ok(()),
+            Ok(false) => self.count_wrong_token(caller, presented).await,
             Err(error) => return error,
         };
-        if !is_expired && let Err(error) = self.count_wrong_token(caller, presented).await {
-            return error;
+        let logins = self.service.logins();
+        let recorded = logins.token_refused(caller, presented, counted.is_err());
+        match counted.and(recorded) {
+            Ok(()) => AccessDenied::WrongToken.into(),
+            Err(error) => error,
         }
-        let audit = self.service.audit();
-        audit.record_wrong_token(caller, presented.id);
-        AccessDenied::WrongToken.into()
     }
 
     /// Whether this is a genuine API token or admin access token that has expired, and so no guess.
@@ -229,7 +221,7 @@ impl Authenticator<'_> {
 }
 
 /// Whether a client has presented the secret of a stored token. Compares in constant time.
-fn has_secret(presented: &PresentedToken, token: &AccountToken) -> bool {
+pub(crate) fn has_secret(presented: &PresentedToken, token: &AccountToken) -> bool {
     let stored = token.digest.as_bytes().as_slice();
     bool::from(stored.ct_eq(presented.digest.as_bytes().as_slice()))
 }

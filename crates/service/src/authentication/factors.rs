@@ -341,12 +341,8 @@ impl Factors<'_> {
         denial: AccessDenied,
     ) -> ServiceError {
         let failure = LoginFailure::SecondFactorNeeded;
-        self.service
-            .logins()
-            .record_failure(caller, Some(user.id), way, failure);
-        self.service
-            .audit()
-            .record_denied_login(caller, user, &denial.to_string());
+        let logins = self.service.logins();
+        logins.record_denial(caller, Some(user.id), way, failure, &denial.to_string());
         denial.into()
     }
 }

@@ -61,9 +61,6 @@ impl SourceCheck<'_> {
         service
             .logins()
             .record_failure(self.caller, account, LoginWay::Password, failure);
-        service
-            .audit()
-            .record_denied_login(self.caller, self.account, failure.label());
         // Tools that ban addresses watch `login_failed`, so this event has another name.
         let username = self.account.username();
         let source = &self.source.name;
@@ -108,15 +105,13 @@ impl Drop for SourceCheck<'_> {
 
 impl<'a> Passwords<'a> {
     /// Checks a password, unless the client must wait after earlier wrong passwords. Returns true
-    /// if the password is correct. Writes the result to the audit log.
+    /// if the password is correct. Records a failure; a right password may not be a login yet.
     pub(crate) fn verify_password(
         self,
         attempt: LoginAttempt<'a>,
     ) -> BoxFuture<'a, Result<bool, ServiceError>> {
         Box::pin(async move {
-            let audit = self.service.audit();
             let logins = self.service.logins();
-            let line = audit.login_line(&attempt);
             let caller = attempt.caller;
             let account = attempt.account;
             let is_correct = self.verify_unaudited(attempt).await.inspect_err(|error| {
@@ -125,10 +120,7 @@ impl<'a> Passwords<'a> {
                     logins.record_failure(caller, id, LoginWay::Password, LoginFailure::Throttled);
                 }
             })?;
-            if is_correct {
-                audit.record(line, AuditedRequestOutcome::Done);
-            } else {
-                audit.record(line, AuditedRequestOutcome::Refused);
+            if !is_correct {
                 logins.password_refused(caller, account);
             }
             Ok(is_correct)

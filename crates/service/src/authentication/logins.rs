@@ -71,19 +71,16 @@ impl<'a> Authenticator<'a> {
         let principal = authenticated.principal;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         if authenticated.is_repeat {
-            // If a login is found in the cache of verified logins, no audit line is written. But
-            // here the client logs in explicitly, so the audit line is written now.
-            self.service
-                .audit()
-                .record_known_login(caller, &principal)?;
+            // A login that is found in the cache of verified logins is not recorded. But here the
+            // client logs in explicitly, so it is recorded now.
             let logins = self.service.logins();
             match login {
                 LoginCredentials::Password { .. } => logins.password_accepted(caller, account),
-                LoginCredentials::Token { purpose, .. } => {
-                    logins.token_accepted(caller, account, *purpose);
+                LoginCredentials::Token { token, purpose, .. } => {
+                    logins.token_accepted(caller, account, token.id, *purpose);
                 }
-                LoginCredentials::AccessToken { .. } => {
-                    logins.token_accepted(caller, account, TokenPurpose::AdminAccess);
+                LoginCredentials::AccessToken { token, .. } => {
+                    logins.token_accepted(caller, account, token.id, TokenPurpose::AdminAccess);
                 }
                 LoginCredentials::Verified { .. } | LoginCredentials::ForwardedToken { .. } => {}
             }

@@ -12,7 +12,7 @@ use quorid_directory::{
 use quorid_passwords::PasswordHashPriority;
 use tracing::info;
 
-use crate::{AtRevision, Caller, Passwords, ServiceError, VisibleObject, engine::audit::refused};
+use crate::{AtRevision, Caller, Passwords, ServiceError, VisibleObject, engine::audit::Attempt};
 
 impl Passwords<'_> {
     /// Replaces the hash of a password that was just verified, if this server would now compute the
@@ -97,9 +97,9 @@ impl Passwords<'_> {
         let permissions = self.service.permissions();
         let view = self.service.node.read()?;
         let permission = permissions.check_permission(caller, &view, principal, Action::Operate);
-        let line = || refused(Action::Operate, "giving a password hash");
+        let attempt = || Attempt::action(Action::Operate, "giving a password hash");
         self.service
             .audit()
-            .record_refusal(caller, line, permission)
+            .record_refusal(caller, Some(principal), attempt, permission)
     }
 }

@@ -98,7 +98,7 @@ impl Sessions<'_> {
         let Authenticated { principal, .. } =
             self.service
                 .authenticator()
-                .accept_token(caller, &token, &user.account)?;
+                .accept_token(caller, &token, &user.account);
         let authenticated = Caller {
             login: Some(LoginCredentials::Token {
                 login_name: None,

@@ -10,6 +10,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::ClientAddress;
+use quorid_runtime::audit::AuditLine;
 use tokio::time::Instant;
 use tracing::info;
 
@@ -160,17 +161,25 @@ impl Invitations<'_> {
         let by = principal.actor();
         let renewal = self.service.invitations.renew(id, message);
         let audit = self.service.audit();
+        let record = |action, added| {
+            let line = AuditLine {
+                action,
+                display_name: invited.to_owned(),
+                added,
+                ..AuditLine::default()
+            };
+            audit.record_admin_action(caller, &principal, invited, line);
+        };
         if renewal.is_new {
             info!(event = "invited", invited, %by, "{by} invites {invited}");
-            audit.record_admin_action(caller, &principal, "invite", invited, Vec::new());
+            record("invite", Vec::new());
         }
         if renewal.has_new_answer
             && let Some(InviteeRequest { from, .. }) = &renewal.last_request
         {
             info!(event = "invitation_answered", invited, %from, %by, "{by} answered the request \
                 from {invited} at {from}");
-            let added = vec![from.to_string()];
-            audit.record_admin_action(caller, &principal, "answer_invitation", invited, added);
+            record("answer_invitation", vec![from.to_string()]);
         }
         Ok(renewal.last_request)
     }

@@ -1,22 +1,27 @@
-//! Writes requests to the [audit log](quorid_runtime::audit): each proposed command, each checked
-//! password, each change of the cluster, and each request that is refused for lack of permissions.
+//! Records requests in the [audit log](quorid_runtime::audit) and in the event log: each proposed
+//! command, each login, each change of the cluster, and each request that is denied for lack of
+//! permissions. Events are recorded even if the audit log is disabled.
 //!
-//! The service writes the audit log, because the requests of all interfaces pass through the
-//! service. So no interface can omit the audit lines.
+//! The service does this, because the requests of all interfaces pass through the service. So no
+//! interface can omit the records.
 
+mod actions;
 mod delegation;
+mod denials;
 mod invitations;
 mod logins;
 mod oauth;
 mod operations;
 mod providers;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    Action, ChangeAuthor, ChangeMetadata, Command, Effect, ObjectSelector, ObjectView as _,
-    Principal, Rejection, Username,
+    ChangeMetadata, ClientAddress, Command, Effect, FeatureLevel, ObjectId, ObjectSelector,
+    ObjectView as _, Operation, Principal, Rejection, Time, TokenPurpose,
+    cli_client::find_client,
+    events::{Event, EventKind, Interface, LoginFailure, LoginWay},
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
@@ -24,14 +29,10 @@ use quorid_runtime::{
     audit::{AuditLine, AuditLineQueue, AuditedRequestOutcome},
 };
 
-use self::operations::{
-    created, object_line, operation_line, selector_line, token_creation_action,
-};
+use self::operations::operation_line;
+pub(crate) use self::{denials::Attempt, logins::LoginDetails, oauth::IssuedToken};
 use super::write_path::AcceptedCommand;
-use crate::{
-    Caller, DirectoryService, LoginCredentials, ServiceError,
-    permissions::account_authorization::AccountChange,
-};
+use crate::{Caller, DirectoryService, ServiceError};
 
 /// Maximum number of refused requests that the audit log records in one second. Clients can send
 /// such requests at no cost, and must not be able to fill the disk.
@@ -105,12 +106,14 @@ impl DirectoryService {
     }
 }
 
-/// The audit log, and the rate limit for denied requests in it.
+/// The audit log, and the rate limits for requests that anybody can make.
 #[derive(Default)]
 pub(crate) struct State {
     /// `None` if the audit log is disabled.
     queue: Option<Arc<AuditLineQueue>>,
     refusals: Mutex<RefusalAuditRateLimiter>,
+    /// Time of the last event for a client registration, by app.
+    registrations: Mutex<BTreeMap<ObjectId, Time>>,
 }
 
 impl Audit<'_> {
@@ -156,93 +159,57 @@ impl Audit<'_> {
         result
     }
 
-    /// Writes a line with its outcome to the audit log, unless that is disabled.
-    pub(crate) fn record(self, line: Option<AuditLine>, outcome: AuditedRequestOutcome) {
-        if let (Some(audit), Some(line)) = (&self.state.queue, line) {
-            audit.add(AuditLine { outcome, ..line });
+    /// Creates the event for a client's request, with the present time.
+    pub(crate) fn new_event(self, kind: EventKind, caller: &Caller) -> Event {
+        Event {
+            address: caller.address.ip(),
+            interface: Some(caller.interface),
+            ..Event::new(kind, self.service.clock.now())
         }
     }
 
-    /// Returns `result` unchanged. If it is a denial for lack of permissions, writes it to the
-    /// audit log, within the rate limit. `make_line` creates the line that describes the request.
-    pub(crate) fn record_refusal<T>(
+    /// Writes the line of an event, with the fields that the two have in common. `make_line` is
+    /// called only if the audit log is enabled, and may decline.
+    fn write_line(
         self,
         caller: &Caller,
-        make_line: impl FnOnce() -> AuditLine,
-        result: Result<T, ServiceError>,
-    ) -> Result<T, ServiceError> {
+        event: &Event,
+        make_line: impl FnOnce() -> Option<AuditLine>,
+    ) {
         if let Some(audit) = &self.state.queue
-            && let Err(error) = &result
-            && is_permission_denied(error)
-            && let Some(left_out) = self.admit_refusal()
+            && let Some(line) = make_line()
         {
-            let mut line = make_line();
-            line.outcome = AuditedRequestOutcome::Refused;
-            // `make_line` may have put the attempted action into `reason`, as `refused` does.
-            let reason = match line.reason.as_str() {
-                "" => error.to_string(),
-                what => format!("{what}: {error}"),
-            };
-            line.set_reason(&reason);
-            line.left_out = left_out;
-            line.address = caller.address.to_string();
-            if line.actor.is_empty() {
-                line = self.with_claimed_actor(line, caller);
-            }
-            audit.add(line);
+            audit.add(AuditLine {
+                address: caller.address.to_string(),
+                interface: event.interface.map_or("", Interface::as_str),
+                method: event.method.map_or(line.method, LoginWay::as_str),
+                session: event.session.map(|id| id.to_string()).unwrap_or_default(),
+                failure: event.failure.map_or("", LoginFailure::as_str),
+                ..line
+            });
         }
-        result
     }
 
-    /// Adds the identity that a client claims, which may not have been verified.
-    fn with_claimed_actor(self, mut line: AuditLine, caller: &Caller) -> AuditLine {
-        let loggable_name = |claimed: Option<&Username>| {
-            let known = claimed.filter(|name| self.is_known(name));
-            known.map(ToString::to_string).unwrap_or_default()
-        };
-        if let Some(name) = &caller.admin {
-            line.actor = ChangeAuthor::Admin(name.clone()).to_string();
-            return line;
-        }
-        match &caller.login {
-            None => line.actor = ChangeAuthor::Unauthenticated.to_string(),
-            Some(LoginCredentials::Verified {
-                account,
-                password_version,
-            }) => {
-                let principal = Principal::Account {
-                    id: *account,
-                    password: *password_version,
-                };
-                line = with_actor(line, self.actor_line(&principal));
-            }
-            Some(LoginCredentials::Password { login_name, .. }) => {
-                line.actor_login_name = loggable_name(Some(login_name));
-            }
-            Some(LoginCredentials::Token {
-                login_name, token, ..
-            }) => {
-                line.actor_login_name = loggable_name(login_name.as_ref());
-                line.token = token.id.to_string();
-            }
-            Some(LoginCredentials::AccessToken { token, .. }) => line.token = token.id.to_string(),
-            Some(LoginCredentials::ForwardedToken { id, .. }) => line.token = id.to_string(),
-        }
-        line
+    /// Whether the directory derives events from the commands that begin logins.
+    fn derives_events(self) -> bool {
+        let level = self.service.node.read().and_then(|view| view.level());
+        level.is_ok_and(|level| level >= FeatureLevel::EVENTS)
     }
 
-    /// Whether an account has this username. Other text is not logged, because it may be a password
-    /// that was typed into the wrong field.
-    fn is_known(self, name: &Username) -> bool {
-        let selector = ObjectSelector::Username(name.clone());
+    /// The id of the object that a request names; `None` if there is none, or it cannot be read.
+    fn find_id(self, selector: &ObjectSelector) -> Option<ObjectId> {
+        let view = self.service.node.read().ok()?;
+        let object = view.find(selector).ok()?.ok()?;
+        Some(object.id)
+    }
+
+    /// The name of an app; empty if there is no such app, or it cannot be read.
+    fn app_name(self, id: &ObjectId) -> String {
         let view = self.service.node.read();
-        // The outer result is that of reading, and the inner one whether the account exists.
-        view.is_ok_and(|view| {
-            matches!(
-                selector.find_with_aliases(&view, |id| view.object(id)),
-                Ok(Ok(_))
-            )
-        })
+        match view.and_then(|view| find_client(&view, id)) {
+            Ok(Some(app)) => app.username().to_owned(),
+            Ok(None) | Err(_) => String::new(),
+        }
     }
 
     /// Rate-limits the lines that any client can cause. Returns `None` if this second's limit is
@@ -268,6 +235,7 @@ impl Audit<'_> {
         let mut line = self.actor_line(principal);
         line.action = action;
         line.address = caller.address.to_string();
+        line.interface = interface_name(caller);
         if !server.is_empty() {
             line.kind = "server".to_owned();
             line.display_name = server.to_owned();
@@ -275,32 +243,26 @@ impl Audit<'_> {
         Some(line)
     }
 
-    /// Writes a completed action of an admin that needs no command, such as an invitation.
-    pub(crate) fn record_admin_action(
-        self,
-        caller: &Caller,
-        principal: &Principal,
-        action: &'static str,
-        subject: &str,
-        added: Vec<String>,
-    ) {
-        let line = self.cluster_line(caller, principal, action, "");
-        let line = line.map(|line| AuditLine {
-            display_name: subject.to_owned(),
-            added,
-            ..line
-        });
-        self.record(line, AuditedRequestOutcome::Done);
+    /// Like [`command_line`](Self::command_line), for the command of a client.
+    pub(crate) fn request_line(self, caller: &Caller, command: &Command) -> Option<AuditLine> {
+        let mut line = self.command_line(command)?;
+        line.interface = interface_name(caller);
+        Some(line)
     }
 
     /// Creates the audit line for a replicated command. Returns none if the audit log is disabled.
     pub(crate) fn command_line(self, command: &Command) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let line = operation_line(
+        let mut line = operation_line(
             &command.operation,
             command.time,
             &self.service.objects().schema(),
         );
+        if let Operation::CreateToken { token, .. } = &command.operation
+            && let Some(grant) = &token.grant
+        {
+            line.app = self.app_name(&grant.app);
+        }
         let stamp = ChangeMetadata {
             time: command.time,
             actor: command.principal.actor(),
@@ -313,16 +275,6 @@ impl Audit<'_> {
             request_id: command.request.to_string(),
             ..with_actor(line, self.actor_line(&command.principal))
         })
-    }
-
-    /// Creates the audit line for a request to change an account that was refused before the server
-    /// created a command.
-    pub(crate) fn account_line(
-        self,
-        principal: &Principal,
-        change: &AccountChange<'_>,
-    ) -> AuditLine {
-        with_actor(claim_line(change), self.actor_line(principal))
     }
 
     /// Creates a line that has only the identity of a principal.
@@ -343,6 +295,10 @@ impl Audit<'_> {
                 line.token = id.to_string();
                 if let Ok(Some(token)) = view.token(id) {
                     token.label.as_str().clone_into(&mut line.token_label);
+                    if token.purpose == TokenPurpose::Session {
+                        line.session = id.to_string();
+                        line.method = LoginWay::from(token.login).as_str();
+                    }
                 }
             }
         }
@@ -364,46 +320,27 @@ pub(crate) fn describe_accepted(accepted: &AcceptedCommand, line: &mut AuditLine
     }
 }
 
-/// Creates the audit line for an action that the client may not execute. `what` describes the
-/// attempt in words; [`Audit::record_refusal`] appends the error to it.
-pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
-    let (action, mut line) = match action {
-        Action::Create(kind, edits) => ("create", created(kind, edits)),
-        Action::Change(object, _, _) => ("change", object_line(object)),
-        Action::Delete(object) => ("delete", object_line(object)),
-        Action::Restore(object) => ("restore", object_line(object)),
-        Action::ChangeMembers(group) => ("change_members", object_line(group)),
-        Action::CreateToken(account, purpose) => {
-            (token_creation_action(purpose), object_line(account))
-        }
-        Action::RevokeTokens(account) => ("revoke_tokens", object_line(account)),
-        Action::ChangeFactors(account) => ("reset_factors", object_line(account)),
-        Action::ReadHistory(id) => {
-            let line = AuditLine {
-                id: id.map_or_else(String::new, |id| id.to_string()),
-                ..AuditLine::default()
-            };
-            ("read_changes", line)
-        }
-        Action::ExplainAccess => ("read_access", AuditLine::default()),
-        Action::Invite => ("invite_accounts", AuditLine::default()),
-        Action::ReadInvitations => ("read_invitations", AuditLine::default()),
-        Action::ReadConfiguration | Action::Operate => ("operate", AuditLine::default()),
-    };
-    line.action = action;
-    line.reason = what.to_owned();
-    line
+/// Whether the server makes this request on its own.
+fn is_server(caller: &Caller) -> bool {
+    caller.address == ClientAddress::server()
 }
 
-/// Creates the audit line for a refused request to change or delete an account, without the
-/// client's identity. A request without `edits` is a deletion.
-pub(crate) fn claim_line(change: &AccountChange<'_>) -> AuditLine {
-    AuditLine {
-        action: match change.edits {
-            Some(_) => "change",
-            None => "delete",
-        },
-        ..selector_line(change.account)
+/// The interface of a request for its line. The server's own requests have none.
+fn interface_name(caller: &Caller) -> &'static str {
+    if is_server(caller) {
+        ""
+    } else {
+        caller.interface.as_str()
+    }
+}
+
+/// Adds the identity of a principal to an event.
+fn set_actor(event: &mut Event, principal: &Principal) {
+    event.account = principal.account();
+    match principal {
+        Principal::Admin(name) => event.admin = name.to_string(),
+        Principal::Token { id, .. } => event.session = Some(*id),
+        Principal::Account { .. } | Principal::Unauthenticated => {}
     }
 }
 
@@ -414,6 +351,8 @@ fn with_actor(line: AuditLine, identity: AuditLine) -> AuditLine {
         actor_login_name: identity.actor_login_name,
         token: identity.token,
         token_label: identity.token_label,
+        session: identity.session,
+        method: identity.method,
         ..line
     }
 }

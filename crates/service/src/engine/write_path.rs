@@ -158,16 +158,20 @@ impl DirectoryService {
             let view = self.node.read()?;
             return AcceptedCommand::from_reply(view.dry_run(&command)?.reply(), view.revision()?);
         }
-        let line = self.audit().command_line(&command);
+        let line = self.audit().request_line(caller, &command);
+        let event = self.audit().command_event(caller, &command);
         // The future that proposes the command is boxed, because the state of `Audit::execute`
         // would contain it twice.
         let propose = Box::pin(async {
             local_checks?;
             self.propose_command(caller.if_not_leader, command).await
         });
-        self.audit()
+        let result = self
+            .audit()
             .execute(line, propose, audit::describe_accepted)
-            .await
+            .await;
+        event.finish_command(&result);
+        result
     }
 
     /// Applies admission control to the object changes that API clients send in bulk. Logins and

@@ -16,7 +16,10 @@ use quorid_storage::Fault;
 use crate::{
     AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups,
     Objects, PasswordChange, ReadConsistency, ServiceError, VisibleObject,
-    engine::keys::{PasswordComparison, RequestedPassword},
+    engine::{
+        audit::Attempt,
+        keys::{PasswordComparison, RequestedPassword},
+    },
     permissions::{
         account_authorization::{AccountChange, Authorization},
         visibility::Visibility,
@@ -224,8 +227,8 @@ impl<'a> Objects<'a> {
             let what = "changing your own username";
             let denied = Err(AccessDenied::AdminNeeded { what }.into());
             let audit = self.service.audit();
-            let line = || audit.account_line(&authorization.principal, change);
-            return audit.record_refusal(caller, line, denied);
+            let attempt = || Attempt::account_change(change);
+            return audit.record_refusal(caller, Some(&authorization.principal), attempt, denied);
         }
         Ok(())
     }

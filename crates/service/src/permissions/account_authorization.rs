@@ -43,7 +43,7 @@ use quorid_runtime::access::AccessDenied;
 use crate::{
     AtRevision, Caller, LoginCredentials, PasswordChange, Permissions, ServiceError, VisibleObject,
     authentication::{guard::LoginAttempt, usernames::is_name_of},
-    engine::audit::claim_line,
+    engine::audit::Attempt,
 };
 
 /// A version that no password has. The state machine executes no command whose principal names it.
@@ -133,9 +133,10 @@ impl Permissions<'_> {
         requested: &AccountChange<'_>,
     ) -> Result<Authorization, ServiceError> {
         let authorization = self.check_account_change(caller, requested).await;
+        let attempt = || Attempt::account_change(requested);
         self.service
             .audit()
-            .record_refusal(caller, || claim_line(requested), authorization)
+            .record_refusal(caller, None, attempt, authorization)
     }
 
     /// Tries the ways to authorize a change, in this order: an admin certificate, the permissions

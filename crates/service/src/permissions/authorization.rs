@@ -13,7 +13,7 @@ use super::visibility::Visibility;
 use crate::{
     Caller, LoginCredentials, Permissions, ServiceError,
     authentication::bare_password::{self, usable_roles},
-    engine::audit::refused,
+    engine::audit::Attempt,
     model::objects::or_rejected,
 };
 
@@ -133,6 +133,7 @@ impl Permissions<'_> {
         allows_anonymous: bool,
     ) -> Result<Principal, ServiceError> {
         self.service.certificates().note_caller(caller);
+        let mut denied = None;
         // No error returns early, so that `record_refusal` sees every denial.
         let authorized = match (&caller.admin, &caller.login) {
             (Some(name), _) => Ok(Principal::Admin(name.clone())),
@@ -145,18 +146,23 @@ impl Permissions<'_> {
                     match self.check_permission(caller, &view, &principal, action) {
                         Ok(()) => Ok(principal),
                         // The scope of a token applies even where anonymous clients may act.
-                        Err(error) if error.is_out_of_scope() => Err(error),
-                        Err(ServiceError::Rejected { .. }) if allows_anonymous => {
+                        Err(error @ ServiceError::Rejected { .. })
+                            if allows_anonymous && !error.is_out_of_scope() =>
+                        {
                             Ok(Principal::Unauthenticated)
                         }
-                        Err(error) => Err(error),
+                        Err(error) => {
+                            denied = Some(principal);
+                            Err(error)
+                        }
                     }
                 })
             }
         };
+        let attempt = || Attempt::action(action, what);
         self.service
             .audit()
-            .record_refusal(caller, || refused(action, what), authorized)
+            .record_refusal(caller, denied.as_ref(), attempt, authorized)
     }
 
     /// Authorizes a request about an account or a token that may not exist. If it is missing,

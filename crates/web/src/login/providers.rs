@@ -201,7 +201,7 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
     }
     web.service
         .audit()
-        .client_refused(caller, "provider_login", provider, error);
+        .provider_refused(caller, provider, error);
     if is_fault && let Some(suppressed) = web.provider_failure_logs.admit(Instant::now()) {
         tracing::warn!(event = "provider_failed", provider, %error, "login via identity provider \
             {provider} failed: {error}{suppressed}");

@@ -17,7 +17,7 @@ pub(super) fn error(refusal: LoginRefusal) -> OauthError {
     OauthError::new(OauthErrorCode::AccessDenied, text)
 }
 
-/// Writes the denial to the audit log, and returns the page for the user.
+/// Records the denial, and returns the page for the user.
 pub(super) fn report(
     refusal: LoginRefusal,
     request: &SsoHttpRequest,
@@ -42,12 +42,11 @@ pub(super) fn report(
         LoginRefusal::App(_) => ("refusal-app", name.clone()),
     };
     let reason = format!("{} has no access to {target}", account.username());
-    request.audit_denial("issue_token", &app.registration.client_id, &reason);
     let failure = match refusal {
         LoginRefusal::App(why) => why.into(),
         LoginRefusal::Api(_) => LoginFailure::NoApiAccess,
     };
-    request.record_login(user, app, Some(failure));
+    request.deny_login(user, app, failure, &reason);
     let api_reason = match refusal {
         LoginRefusal::Api(why) => why.to_string(),
         LoginRefusal::App(_) => String::new(),

@@ -49,8 +49,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     answer.inspect_err(audit_error)
 }
 
-/// Writes a denied request to the audit log. Server failures and the polls of a device are not
-/// denials.
+/// Records a denied request. Server failures and the polls of a device are not denials.
 pub(super) fn audit(
     request: &SsoHttpRequest,
     action: &'static str,
@@ -61,7 +60,9 @@ pub(super) fn audit(
         error,
         GrantError::Failed(_) | GrantError::Pending | GrantError::TooSoon
     ) {
-        request.audit_denial(action, client_id, error);
+        let code = errors::name(error);
+        let audit = request.service().audit();
+        audit.grant_refused(&request.caller, action, client_id, error, code);
     }
 }
 

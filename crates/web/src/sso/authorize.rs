@@ -456,8 +456,8 @@ fn second_factor_needed(
 ) -> Result<BrowserReply, ServiceError> {
     let next = resume_path(request, pending);
     let language = visitor.language(request);
-    let failure = Some(LoginFailure::SecondFactorNeeded);
-    request.record_login(&visitor.user, app, failure);
+    let failure = LoginFailure::SecondFactorNeeded;
+    request.deny_login(&visitor.user, app, failure, failure.label());
     // Without the console, `add_second_factor` shows an error page, and the advice below could not
     // be followed.
     if may_enroll(request, required_by, visitor)? || !request.web.console {
@@ -578,9 +578,9 @@ async fn grant(
     if let Some(login) = &pending.request.saml {
         return Box::pin(saml::respond(request, (pending, login), app, user, level)).await;
     }
-    request.record_login(user, app, None);
     let authorization = &pending.request;
     let code = sso.issue_code(
+        &request.caller,
         request.keys().await?,
         authorization,
         user,

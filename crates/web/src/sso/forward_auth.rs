@@ -21,7 +21,7 @@ use quorid_oidc::{AUTHORIZE_PATH, OauthError, PkceCodeChallenge};
 use quorid_service::{ActiveGrant, CurrentIssuer, GrantError, ServiceError, SsoApp};
 
 use self::target::Target;
-use super::{SsoHttpRequest, errors::oauth_error};
+use super::{SsoHttpRequest, apps, errors::oauth_error};
 use crate::html::{cookies, problem};
 
 /// Prefix of the name of each [`app_cookie`]. On its own, it is the legacy name of that cookie,
@@ -251,6 +251,7 @@ async fn finish_login(
         Ok(redeemed) => forward_auth.seal_grant(&redeemed),
         Err(GrantError::Failed(error)) => return Err(error),
         Err(error) => {
+            apps::audit(request, "issue_token", &app.registration.client_id, &error);
             let error = oauth_error(&error);
             let text = error.as_ref().map_or("", OauthError::description);
             return Ok(forbidden(text));

@@ -245,7 +245,6 @@ pub(super) async fn respond(
             return Ok(denied(request, authorization, &error.to_string()));
         }
     };
-    request.record_login(user, app, None);
     Ok(post(authorization, &xml))
 }
 

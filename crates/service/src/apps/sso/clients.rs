@@ -7,8 +7,8 @@ use data_encoding::HEXLOWER;
 use quorid_directory::{
     ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, AccountToken, Assertion, AttributeValue,
     CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, ObjectSelector,
-    ObjectView as _, Operation, PresentedToken, Revision, SearchKey, Time, TokenPurpose, Username,
-    cli_client, is_app, is_oauth_client,
+    ObjectView as _, Operation, PresentedToken, Revision, SearchKey, Time, TokenId, TokenPurpose,
+    Username, cli_client, is_app, is_oauth_client,
 };
 use quorid_oidc::{
     ClientAssertion, JwtVerificationKey, OauthClientCredentials, ProofKey, RegistrationRequest,
@@ -37,7 +37,21 @@ pub struct AuthenticatedClient {
     pub proof_key: Option<ProofKey>,
 }
 
+impl AuthenticatedClient {
+    /// Id of the client secret that the client has sent; `None` for a key, a workload or a public
+    /// app, whose ids are not token ids.
+    pub(crate) fn secret_id(&self) -> Option<TokenId> {
+        self.credential.as_ref()?.parse().ok()
+    }
+}
+
 impl Sso<'_> {
+    /// Finds the client that a denied request names, even if it is disabled.
+    pub(crate) fn claimed_client(self, client_id: &str) -> Option<SsoApp> {
+        let view = self.service.node.read().ok()?;
+        find_client(&view, client_id).ok()?
+    }
+
     /// Finds an app that users log in to by its client id.
     pub fn app(self, client_id: &str) -> Result<Option<SsoApp>, ServiceError> {
         let client = self.client(&self.service.node.read()?, client_id)?;
@@ -134,15 +148,21 @@ impl Sso<'_> {
             verified = verify(PresentedToken::from_chosen_secret(&app.id, secret.expose()))?;
         }
         let Some(token) = verified else {
-            if let Some(presented) = &generated {
-                // Count the failure, but ignore the resulting error: OAuth has one error for every
-                // wrong client secret, whether or not its sender is throttled.
-                Box::pin(authenticator.reject_token(caller, presented)).await;
-            }
+            // Count the failure, but do not return the resulting error: OAuth has one error for
+            // every wrong client secret, whether or not its sender is throttled.
+            let is_throttled = match &generated {
+                Some(presented) => {
+                    let counted = Box::pin(authenticator.count_wrong_token(caller, presented));
+                    counted.await.is_err()
+                }
+                None => false,
+            };
+            let logins = self.service.logins();
+            logins.secret_refused(caller, app.id, generated.as_ref(), is_throttled)?;
             let app = app.login_name.clone();
             return Err(GrantError::WrongSecret { app });
         };
-        authenticator.accept_token(caller, &token, &app.account)?;
+        authenticator.accept_token(caller, &token, &app.account);
         Ok(token)
     }
 

@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 use quorid_directory::{
     AccountToken, ApiAccess, DirectoryObject, InvalidGrant, NewTokenSpec, OauthAppGrant, ObjectId,
-    ObjectSelector, ObjectView as _, Operation, Principal, RequestId, StateView as _, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecret, ValidGrant, access::Refusal,
+    ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, StateView as _,
+    TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, ValidGrant, access::Refusal,
     admin_api::find_api, check_grant, client::Flow, lifetime,
 };
 use quorid_oidc::{
@@ -30,7 +30,7 @@ use quorid_storage::Fault;
 
 use self::error::{GrantError, GrantRefusal};
 use super::{
-    AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp,
+    AuthenticatedClient, CurrentIssuer, LoginApi, LoginRefusal, Sso, SsoApp,
     apis::{ApiCall, ScopedApi, api_scopes, named_api},
     apps::to_sso_app,
     keycloak::{self, ScopeRequest},
@@ -206,23 +206,74 @@ impl Sso<'_> {
     async fn store_grant(
         self,
         caller: &Caller,
-        (session, account): (TokenId, ObjectId),
+        app: &SsoApp,
+        (session, user): (TokenId, ObjectId),
         request: Option<RequestId>,
         token: NewTokenSpec,
     ) -> Result<Arc<ActiveGrant>, GrantError> {
         let id = token.id;
         let principal = Principal::Token {
             id: session,
-            account,
+            account: user,
         };
-        let account = ObjectSelector::AccountId(account);
+        let account = ObjectSelector::AccountId(user);
         let operation = Operation::CreateToken { account, token };
-        self.service
+        let before = self.service.node.written();
+        let proposed = self
+            .service
             .propose_any(caller, principal, request, operation)
-            .await
-            .map_err(|error| GrantError::from_proposal(error, GrantError::Code))?;
+            .await;
+        let is_retry = match proposed {
+            Ok(accepted) => accepted.revision <= before,
+            Err(error) => {
+                return Err(match self.denied_access(app, (session, user), &error)? {
+                    Some(refusal) => GrantError::Code(refusal),
+                    None => GrantError::from_proposal(error, GrantError::Code),
+                });
+            }
+        };
         let active = self.find_grant(&id).await?;
-        active.map_err(|invalid| GrantError::Code(invalid.into()))
+        let active = active.map_err(|invalid| GrantError::Code(invalid.into()))?;
+        if !is_retry {
+            let logins = self.service.logins();
+            logins.app_opened(caller, (session, user), active.token.login, app.id);
+        }
+        Ok(active)
+    }
+
+    /// Finds out why the rules have rejected a new grant, which their rejection does not tell.
+    /// Returns none unless the user has no access.
+    fn denied_access(
+        self,
+        app: &SsoApp,
+        (session, user): (TokenId, ObjectId),
+        error: &ServiceError,
+    ) -> Result<Option<GrantRefusal>, Fault> {
+        let ServiceError::Rejected { rejection, .. } = error else {
+            return Ok(None);
+        };
+        let view = self.service.node.read()?;
+        let Some(account) = view.object(&user)? else {
+            return Ok(None);
+        };
+        let profile = self.profile(&view, account)?;
+        let refusal =
+            match self.decide_login(&view, app, Flow::AuthorizationCode, None, &profile)? {
+                Err(LoginRefusal::App(refusal) | LoginRefusal::Api(refusal)) => refusal,
+                Ok(_) if matches!(rejection, Rejection::SecondFactorNeeded { .. }) => {
+                    Refusal::SecondFactor
+                }
+                // The app admits the user, so the API of the login does not.
+                Ok(_) if matches!(rejection, Rejection::AppNotOpen { .. }) => Refusal::NoScope,
+                Ok(_) => return Ok(None),
+            };
+        Ok(Some(GrantRefusal::NoAccess {
+            user,
+            app: app.id,
+            session,
+            method: view.token(&session)?.map(|session| session.login),
+            refusal,
+        }))
     }
 
     /// Decides which scopes the user still has at one API of a grant.
@@ -267,7 +318,10 @@ impl Sso<'_> {
             Err(_) if allowed.is_optional && !is_narrowed => Ok(None),
             // Deny only this API, because the grant may still be valid for its other APIs.
             Err(_) if !active.grant.additional_apis.is_empty() => Err(GrantError::OtherTarget),
-            Err(why) => Err(refused(GrantRefusal::Api(why))),
+            Err(why) => {
+                let refusal = GrantRefusal::no_access(&active.token, &active.grant, why);
+                Err(refused(refusal))
+            }
         }
     }
 
@@ -280,12 +334,20 @@ impl Sso<'_> {
         self,
         id: &TokenId,
     ) -> Result<Result<Arc<ActiveGrant>, InvalidGrant>, ServiceError> {
-        let find = || Ok(self.active_grant(&self.service.node.read()?, id)?);
-        let checked = self.service.find_login(find, Result::is_ok).await?;
+        let checked = self.look_up_grant(id).await?;
         if checked.as_ref().is_err_and(|invalid| invalid.is_loss()) {
             Box::pin(self.end_lost_grant(id)).await?;
         }
         Ok(checked)
+    }
+
+    /// Like [`find_grant`](Self::find_grant), but the caller must end a lost grant.
+    async fn look_up_grant(
+        self,
+        id: &TokenId,
+    ) -> Result<Result<Arc<ActiveGrant>, InvalidGrant>, ServiceError> {
+        let find = || Ok(self.active_grant(&self.service.node.read()?, id)?);
+        self.service.find_login(find, Result::is_ok).await
     }
 
     /// Records that an app has used its OAuth grant. This counts as activity of the user's

@@ -23,7 +23,7 @@ use super::{
     apps::{signing_algorithm, to_sso_app},
     levels, refresh_text,
 };
-use crate::Caller;
+use crate::{Caller, engine::audit::IssuedToken};
 
 /// Maximum number of access tokens whose signatures a server remembers. One takes about 600 bytes.
 const VERIFIED_MAX: usize = 2_048;
@@ -146,7 +146,7 @@ impl Sso<'_> {
         claims
     }
 
-    /// Signs an access token that has no grant of its own, and writes `action` to the audit log.
+    /// Signs an access token that has no grant of its own, and records it as `action`.
     pub(super) async fn issue_audited_token(
         self,
         caller: &Caller,
@@ -158,8 +158,16 @@ impl Sso<'_> {
         let (claims, response) = self
             .sign_access_token(caller, issuer, client, access)
             .await?;
-        let audit = self.service.audit();
-        audit.token_issued(caller, action, client, access.profile.account(), &claims);
+        let session = access.session.as_ref().and_then(|id| id.parse().ok());
+        let token = IssuedToken {
+            action,
+            subject: access.profile.account(),
+            api: access.api.as_ref().map(|scoped| scoped.api.id),
+            login: access.login.zip(session),
+            claims: &claims,
+            has_command: access.is_admin(),
+        };
+        self.service.audit().token_issued(caller, client, token);
         Ok(response)
     }
 

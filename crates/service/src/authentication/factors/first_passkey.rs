@@ -56,6 +56,7 @@ impl Factors<'_> {
         let lifetime_ms = self.service.sessions().time_limits()?.lifetime_ms;
         let (session, token) =
             self.new_browser_token(None, TokenPurpose::Session, browser, lifetime_ms);
+        let session_id = session.id;
         let id = link.id;
         let account = link.account.id;
         let operation = Operation::AddFirstPasskey(Box::new(FirstPasskey {
@@ -65,6 +66,6 @@ impl Factors<'_> {
         }));
         let principal = Principal::Token { id, account };
         self.service.submit(caller, principal, operation).await?;
-        Ok(self.record_session_start(caller, account, LoginWay::Passkey, token))
+        Ok(self.record_session_start(caller, account, LoginWay::Passkey, session_id, token))
     }
 }

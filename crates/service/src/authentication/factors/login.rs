@@ -19,7 +19,7 @@ use super::{
     Factors, SecondFactorError, enrolment::TOTP_SEED, import::passkey_owner,
     sealed::SecondFactorStep,
 };
-use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
+use crate::{Caller, LoginFailure, LoginWay, ReadConsistency, ServiceError};
 
 /// Minimum session length for offering to stay logged in, in ms. A shorter session would expire
 /// overnight anyway.
@@ -167,6 +167,7 @@ impl Factors<'_> {
         }
         // The account has no second factor, so the password completes the login.
         let (session, token) = self.new_session_token(&account, browser)?;
+        let session_id = session.id;
         let operation = Operation::CreateToken {
             account: ObjectSelector::AccountId(account),
             token: session,
@@ -174,7 +175,7 @@ impl Factors<'_> {
         self.service.submit(caller, principal, operation).await?;
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             persistent_cookie_lifetime_ms: self.chosen_cookie_lifetime_ms(browser),
-            ..self.record_session_start(caller, account, LoginWay::Password, token)
+            ..self.record_session_start(caller, account, LoginWay::Password, session_id, token)
         }))
     }
 
@@ -185,9 +186,11 @@ impl Factors<'_> {
         caller: &Caller,
         account: ObjectId,
         way: LoginWay,
+        session: TokenId,
         token: Zeroizing<String>,
     ) -> NewBrowserSession {
-        self.service.logins().record_success(caller, account, way);
+        let logins = self.service.logins();
+        logins.session_begun(caller, account, way, session);
         NewBrowserSession {
             account,
             token,
@@ -365,21 +368,20 @@ impl Factors<'_> {
             ),
         };
         if let Err(
-            error @ (SecondFactorError::WrongCode
+            SecondFactorError::WrongCode
             | SecondFactorError::UnknownPasskey
-            | SecondFactorError::Passkey(_)),
+            | SecondFactorError::Passkey(_),
         ) = &proof
         {
-            self.report_wrong_factor(caller, &account, &error.to_string());
+            self.report_wrong_factor(caller, &account);
         }
         let way = match first_step.link {
             Some(_) => LoginWay::ProviderAndFactor,
             None => password_way,
         };
         let logins = self.service.logins();
-        let proof = proof.inspect_err(|error| {
-            logins.record_factor_check(caller, account.id, way, Some(error));
-        })?;
+        let proof =
+            proof.inspect_err(|error| logins.factor_refused(caller, account.id, way, error))?;
         self.complete_login(caller, first_step, way, proof, browser)
             .await
     }
@@ -395,10 +397,13 @@ impl Factors<'_> {
         let assertion = PasskeyAssertion::parse(response)?;
         self.service.read_barrier(caller).await?;
         let found = passkey_owner(&self.service.node.read()?, &assertion)?;
-        let user = found.ok_or(SecondFactorError::UnknownPasskey)?;
-        let account = user.id;
         let logins = self.service.logins();
         let way = LoginWay::Passkey;
+        let Some(user) = found else {
+            logins.record_failure(caller, None, way, LoginFailure::UnknownPasskey);
+            return Err(SecondFactorError::UnknownPasskey);
+        };
+        let account = user.id;
         // `login_block` gives the reason to record. `may_log_in` makes the same test, but is where
         // the simulation plants a bug.
         if let Some(block) = user.login_block(self.service.clock.now())
@@ -410,12 +415,12 @@ impl Factors<'_> {
         let tokens = self.service.node.read()?.tokens_at(&account, None)?;
         let proof = self.verify_passkey(None, &tokens, challenge, &assertion);
         // Anybody can name an account, so only failures of passkeys that the account has are
-        // logged.
-        if let Err(SecondFactorError::Passkey(error)) = &proof {
-            self.report_wrong_factor(caller, &user, &error.to_string());
+        // reported.
+        if let Err(SecondFactorError::Passkey(_)) = &proof {
+            self.report_wrong_factor(caller, &user);
         }
-        let proof = proof
-            .inspect_err(|error| logins.record_factor_check(caller, account, way, Some(error)))?;
+        let proof =
+            proof.inspect_err(|error| logins.factor_refused(caller, account, way, error))?;
         // Without a password, the principal is the token record that stores the passkey.
         let id = proof.token;
         let first_step = FirstStep::without_link(account, Principal::Token { id, account });
@@ -423,12 +428,10 @@ impl Factors<'_> {
             .await
     }
 
-    /// Writes a wrong code or passkey to the metrics, the server's log and the audit log.
-    fn report_wrong_factor(self, caller: &Caller, user: &DirectoryObject, reason: &str) {
+    /// Writes a wrong code or passkey to the metrics and the server's log.
+    fn report_wrong_factor(self, caller: &Caller, user: &DirectoryObject) {
         let guard = &self.service.authentication.guard;
         guard.report(caller, user.username(), None);
-        let audit = self.service.audit();
-        audit.record_denied_login(caller, user, reason);
     }
 
     /// Begins the session for a verified factor, and records the outcome: the rules can still
@@ -442,13 +445,18 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
         let account = first_step.account;
-        let session = self.log_in_with(caller, first_step, proof, browser).await;
-        let session = session.map_err(SecondFactorError::from);
-        let error = session.as_ref().err();
-        self.service
-            .logins()
-            .record_factor_check(caller, account, way, error);
-        session
+        let logins = self.service.logins();
+        match self.log_in_with(caller, first_step, proof, browser).await {
+            Ok((id, session)) => {
+                logins.session_begun(caller, account, way, id);
+                Ok(session)
+            }
+            Err(error) => {
+                let error = SecondFactorError::from(error);
+                logins.factor_refused(caller, account, way, &error);
+                Err(error)
+            }
+        }
     }
 
     /// Verifies the signature of a passkey. `first_step_account` is the account that has passed the
@@ -514,15 +522,17 @@ impl Factors<'_> {
     }
 
     /// Proposes the one command of a login with a verified second factor or remembered device.
+    /// Returns the id of the session, and the tokens for the browser.
     async fn log_in_with(
         self,
         caller: &Caller,
         first_step: FirstStep,
         proof: SecondFactorProof,
         browser: &BrowserStateAtLogin,
-    ) -> Result<NewBrowserSession, ServiceError> {
+    ) -> Result<(TokenId, NewBrowserSession), ServiceError> {
         let account = first_step.account;
         let (session, token) = self.new_session_token(&account, browser)?;
+        let session_id = session.id;
         let remembered_ms = self.service.setting(DirectorySetting::RememberedDevices)?;
         let device = (browser.remembers_device && remembered_ms > 0).then(|| {
             self.new_browser_token(None, TokenPurpose::RememberedDevice, browser, remembered_ms)
@@ -540,12 +550,13 @@ impl Factors<'_> {
         }));
         let principal = first_step.principal;
         self.service.submit(caller, principal, operation).await?;
-        Ok(NewBrowserSession {
+        let tokens = NewBrowserSession {
             account,
             token,
             persistent_cookie_lifetime_ms: self.chosen_cookie_lifetime_ms(browser),
             device: device_text.map(|text| (text, remembered_ms)),
-        })
+        };
+        Ok((session_id, tokens))
     }
 
     /// Creates a session token. It keeps the id of the browser's session if the login continues it.

@@ -70,6 +70,7 @@ impl Factors<'_> {
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         let (session, token) = self.new_session_token(&account, browser)?;
+        let session_id = session.id;
         let operation = Operation::Provider(Box::new(Step::LogIn {
             link,
             account,
@@ -77,7 +78,8 @@ impl Factors<'_> {
             login: identity.login,
         }));
         self.service.submit(caller, principal, operation).await?;
-        let session = self.record_session_start(caller, account, LoginWay::Provider, token);
+        let session =
+            self.record_session_start(caller, account, LoginWay::Provider, session_id, token);
         Ok(PasswordLoginOutcome::LoggedIn(session))
     }
 

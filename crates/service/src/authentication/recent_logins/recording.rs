@@ -1,16 +1,35 @@
-//! Records logins, and finds the reason for a failure.
+//! Describes each login as an event, and finds the reason for a failure.
 
 use quorid_directory::{
-    DirectoryObject, ObjectId, ObjectView as _, PresentedToken, Rejection, TokenPurpose,
+    DirectoryObject, LoginMethod, ObjectId, ObjectView as _, PresentedToken, Rejection, TokenId,
+    TokenPurpose,
+    events::{Event, EventKind, Interface, LoginFailure, LoginWay},
     providers::Refusal,
 };
 
-use super::{Interface, LoginFailure, LoginWay, Logins, table::Attempt};
-use crate::{Caller, SecondFactorError, ServiceError, SsoApp};
+use super::Logins;
+use crate::{
+    Caller, SecondFactorError, ServiceError, SessionUser, SsoApp, engine::audit::LoginDetails,
+};
 
 impl Logins<'_> {
-    pub(crate) fn record_success(self, caller: &Caller, account: ObjectId, way: LoginWay) {
-        self.record(Some(account), attempt(caller, way, None));
+    /// Records a completed login in a browser, after a command has stored its session.
+    pub(crate) fn session_begun(
+        self,
+        caller: &Caller,
+        account: ObjectId,
+        way: LoginWay,
+        session: TokenId,
+    ) {
+        let event = Event {
+            session: Some(session),
+            ..self.login_event(caller, Some(account), way, None)
+        };
+        let details = LoginDetails {
+            has_command: true,
+            ..LoginDetails::default()
+        };
+        self.service.audit().record_login(caller, event, details);
     }
 
     /// Records a failure. `account` is `None` for an unknown name or token.
@@ -21,14 +40,35 @@ impl Logins<'_> {
         way: LoginWay,
         failure: LoginFailure,
     ) {
-        self.record(account, attempt(caller, way, Some(failure)));
+        self.record_denial(caller, account, way, failure, failure.label());
+    }
+
+    /// Like [`record_failure`](Self::record_failure), with a reason for the audit log.
+    pub(crate) fn record_denial(
+        self,
+        caller: &Caller,
+        account: Option<ObjectId>,
+        way: LoginWay,
+        failure: LoginFailure,
+        reason: &str,
+    ) {
+        let event = self.login_event(caller, account, way, Some(failure));
+        let details = LoginDetails {
+            reason: Some(reason),
+            // These attempts are not checked, so clients can make any number of them.
+            omits_line: matches!(failure, LoginFailure::Throttled | LoginFailure::CodesLocked),
+            ..LoginDetails::default()
+        };
+        self.service.audit().record_login(caller, event, details);
     }
 
     /// Records a right password. In a browser, this is not a login yet: a second factor may still
     /// fail, or the password may only confirm a form.
     pub(crate) fn password_accepted(self, caller: &Caller, account: ObjectId) {
         if caller.interface != Interface::Web {
-            self.record_success(caller, account, LoginWay::Password);
+            let event = self.login_event(caller, Some(account), LoginWay::Password, None);
+            let details = LoginDetails::default();
+            self.service.audit().record_login(caller, event, details);
         }
     }
 
@@ -45,10 +85,38 @@ impl Logins<'_> {
         self.record_failure(caller, id, LoginWay::Password, failure);
     }
 
-    pub(crate) fn token_accepted(self, caller: &Caller, account: ObjectId, purpose: TokenPurpose) {
-        if let Some(way) = login_method(purpose) {
-            self.record_success(caller, account, way);
-        }
+    /// Records a username or a password that no account can have. Nothing throttles such attempts,
+    /// so they get no audit line.
+    pub fn record_malformed(self, caller: &Caller) {
+        let failure = Some(LoginFailure::WrongPassword);
+        let event = self.login_event(caller, None, LoginWay::Password, failure);
+        let details = LoginDetails {
+            omits_line: true,
+            ..LoginDetails::default()
+        };
+        self.service.audit().record_login(caller, event, details);
+    }
+
+    /// Records a valid token, if using this kind of token is a login.
+    pub(crate) fn token_accepted(
+        self,
+        caller: &Caller,
+        account: ObjectId,
+        token: TokenId,
+        purpose: TokenPurpose,
+    ) {
+        let Some(way) = login_method(purpose) else {
+            return;
+        };
+        let event = Event {
+            session: Some(token),
+            ..self.login_event(caller, Some(account), way, None)
+        };
+        let details = LoginDetails {
+            token: Some(token),
+            ..LoginDetails::default()
+        };
+        self.service.audit().record_login(caller, event, details);
     }
 
     /// Records a rejected token, for the account that owns a token with the same id, if any.
@@ -56,84 +124,173 @@ impl Logins<'_> {
         self,
         caller: &Caller,
         presented: &PresentedToken,
+        is_throttled: bool,
     ) -> Result<(), ServiceError> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
-        let stored = view.token(&presented.id)?;
-        let Some((way, token)) =
-            stored.and_then(|token| Some((login_method(token.purpose)?, token)))
-        else {
-            self.record_failure(caller, None, LoginWay::Token, LoginFailure::WrongToken);
-            return Ok(());
+        let event = if let Some(token) = view.token(&presented.id)?
+            && let Some(way) = login_method(token.purpose)
+        {
+            let account = view.object(&token.account)?;
+            let failure = match account.and_then(|account| account.login_block(now)) {
+                Some(block) => block.into(),
+                None if token.is_expired(now) => LoginFailure::TokenExpired,
+                None => LoginFailure::WrongToken,
+            };
+            self.login_event(caller, Some(token.account), way, Some(failure))
+        } else {
+            let failure = Some(LoginFailure::WrongToken);
+            self.login_event(caller, None, LoginWay::Token, failure)
         };
-        let account = view.object(&token.account)?;
-        let reason = match account.and_then(|account| account.login_block(now)) {
-            Some(block) => block.into(),
-            None if token.is_expired(now) => LoginFailure::TokenExpired,
-            None => LoginFailure::WrongToken,
+        drop(view);
+        let details = LoginDetails {
+            token: Some(presented.id),
+            omits_line: is_throttled,
+            ..LoginDetails::default()
         };
-        self.record_failure(caller, Some(token.account), way, reason);
+        self.service.audit().record_login(caller, event, details);
         Ok(())
     }
 
-    /// Records the outcome of a login with a second factor or a passkey, unless the server or the
-    /// page is at fault.
-    pub(crate) fn record_factor_check(
+    /// Records a wrong secret of a known client. `presented` is `None` unless the secret has the
+    /// form of a generated one.
+    pub(crate) fn secret_refused(
+        self,
+        caller: &Caller,
+        client: ObjectId,
+        presented: Option<&PresentedToken>,
+        is_throttled: bool,
+    ) -> Result<(), ServiceError> {
+        let stored = match presented {
+            Some(presented) => self.service.node.read()?.token(&presented.id)?,
+            None => None,
+        };
+        let now = self.service.clock.now();
+        let failure = match stored {
+            Some(token) if token.account == client && token.is_expired(now) => {
+                LoginFailure::TokenExpired
+            }
+            Some(_) | None => LoginFailure::WrongToken,
+        };
+        let event = self.login_event(caller, Some(client), LoginWay::ClientSecret, Some(failure));
+        let details = LoginDetails {
+            token: presented.map(|presented| presented.id),
+            // Other secrets are not throttled. The denied request has a line in any case.
+            omits_line: is_throttled || presented.is_none(),
+            ..LoginDetails::default()
+        };
+        self.service.audit().record_login(caller, event, details);
+        Ok(())
+    }
+
+    /// Records a failed login with a second factor or a passkey, unless the server or the page is
+    /// at fault.
+    pub(crate) fn factor_refused(
         self,
         caller: &Caller,
         account: ObjectId,
         way: LoginWay,
-        error: Option<&SecondFactorError>,
+        error: &SecondFactorError,
     ) {
-        let failure = match error {
-            None => return self.record_success(caller, account, way),
-            Some(SecondFactorError::WrongCode) => LoginFailure::WrongCode,
-            Some(SecondFactorError::UnknownPasskey) => LoginFailure::UnknownPasskey,
-            Some(SecondFactorError::Passkey(_)) => LoginFailure::PasskeyRefused,
-            Some(SecondFactorError::Failed(ServiceError::Rejected { rejection, .. })) => {
-                match (rejection, way) {
-                    (Rejection::CodesLocked { .. }, _) => LoginFailure::CodesLocked,
-                    (Rejection::FactorRefused { .. }, _) => LoginFailure::FactorReused,
-                    // The account may log in only via the identity provider that created it.
-                    (Rejection::Provider(Refusal::Bound), LoginWay::Passkey) => {
-                        LoginFailure::PasskeyRefused
-                    }
-                    _ => return,
-                }
-            }
-            Some(_) => return,
-        };
-        self.record_failure(caller, Some(account), way, failure);
+        if let Some(failure) = factor_failure(way, error) {
+            self.record_denial(caller, Some(account), way, failure, &error.to_string());
+        }
     }
 
-    /// Records that a user has opened an app in a session, or why not.
-    pub fn app_visited(
+    /// Records that a user has opened an app, after a command has stored the grant. That command
+    /// has the audit line.
+    pub(crate) fn app_opened(
         self,
         caller: &Caller,
-        user: ObjectId,
-        app: &SsoApp,
-        failure: Option<LoginFailure>,
+        (session, user): (TokenId, ObjectId),
+        method: LoginMethod,
+        app: ObjectId,
     ) {
-        let visit = Attempt {
-            app: Some(app.id),
-            ..attempt(caller, LoginWay::Session, failure)
+        let event = self.app_login_event(caller, (session, user), method, app);
+        let details = LoginDetails {
+            has_command: true,
+            omits_line: true,
+            ..LoginDetails::default()
         };
-        self.record(Some(user), visit);
+        self.service.audit().record_login(caller, event, details);
     }
 
-    fn record(self, account: Option<ObjectId>, attempt: Attempt) {
-        let now = self.service.clock.now();
-        self.table().record(account, attempt, now);
+    /// Records that a user may not open an app. `reason` is for the audit log.
+    pub fn app_denied(
+        self,
+        caller: &Caller,
+        user: &SessionUser,
+        app: &SsoApp,
+        failure: LoginFailure,
+        reason: &str,
+    ) {
+        let event = Event {
+            failure: Some(failure),
+            ..self.app_login_event(caller, (user.session, user.account.id), user.login, app.id)
+        };
+        let details = LoginDetails {
+            reason: Some(reason),
+            ..LoginDetails::default()
+        };
+        self.service.audit().record_login(caller, event, details);
+    }
+
+    fn login_event(
+        self,
+        caller: &Caller,
+        account: Option<ObjectId>,
+        way: LoginWay,
+        failure: Option<LoginFailure>,
+    ) -> Event {
+        let admin = caller.admin.as_ref();
+        Event {
+            account,
+            method: Some(way),
+            failure,
+            admin: admin.map(ToString::to_string).unwrap_or_default(),
+            ..self.service.audit().new_event(EventKind::Login, caller)
+        }
+    }
+
+    fn app_login_event(
+        self,
+        caller: &Caller,
+        (session, user): (TokenId, ObjectId),
+        method: LoginMethod,
+        app: ObjectId,
+    ) -> Event {
+        Event {
+            account: Some(user),
+            app: Some(app),
+            session: Some(session),
+            method: Some(method.into()),
+            ..self.service.audit().new_event(EventKind::AppLogin, caller)
+        }
     }
 }
 
-fn attempt(caller: &Caller, way: LoginWay, failure: Option<LoginFailure>) -> Attempt {
-    Attempt {
-        address: caller.address.ip(),
-        way,
-        interface: caller.interface,
-        app: None,
-        failure,
+/// The reason why a second factor or a passkey failed; `None` if the user is not at fault.
+fn factor_failure(way: LoginWay, error: &SecondFactorError) -> Option<LoginFailure> {
+    if matches!(error, SecondFactorError::WrongCode) {
+        return Some(LoginFailure::WrongCode);
+    }
+    if matches!(error, SecondFactorError::UnknownPasskey) {
+        return Some(LoginFailure::UnknownPasskey);
+    }
+    if matches!(error, SecondFactorError::Passkey(_)) {
+        return Some(LoginFailure::PasskeyRefused);
+    }
+    let SecondFactorError::Failed(ServiceError::Rejected { rejection, .. }) = error else {
+        return None;
+    };
+    match (rejection, way) {
+        (Rejection::CodesLocked { .. }, _) => Some(LoginFailure::CodesLocked),
+        (Rejection::FactorRefused { .. }, _) => Some(LoginFailure::FactorReused),
+        // The account may log in only via the identity provider that created it.
+        (Rejection::Provider(Refusal::Bound), LoginWay::Passkey) => {
+            Some(LoginFailure::PasskeyRefused)
+        }
+        _ => None,
     }
 }
 

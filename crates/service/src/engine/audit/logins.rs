@@ -1,79 +1,88 @@
-//! Audit lines for logins.
+//! Writes each login to the audit log and to the event log.
 
 use quorid_directory::{
-    ChangeAuthor, DirectoryObject, ObjectSelector, ObjectView as _, Principal, TokenId,
+    ChangeAuthor, ObjectView as _, TokenId,
+    events::{Event, EventKind, LoginWay},
 };
 use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
 
-use super::operations::{object_line, selector_line};
-use crate::{Audit, Caller, ServiceError, authentication::guard::LoginAttempt};
+use super::operations::object_line;
+use crate::{Audit, Caller};
+
+/// Facts about a login that its event does not have.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct LoginDetails<'a> {
+    /// A more precise reason than the label of the failure. It may contain names.
+    pub(crate) reason: Option<&'a str>,
+    /// Id of the token that the client has presented, valid or not.
+    pub(crate) token: Option<TokenId>,
+    /// Whether the login gets no audit line, as when it was throttled.
+    pub(crate) omits_line: bool,
+    /// Whether a command has stored the session or the grant.
+    pub(crate) has_command: bool,
+}
 
 impl Audit<'_> {
-    /// Writes a login to the audit log that was denied for another reason than a wrong password.
-    pub fn record_denied_login(self, caller: &Caller, account: &DirectoryObject, reason: &str) {
-        let mut line = login(caller, object_line(account));
-        line.set_reason(reason);
-        self.record(Some(line), AuditedRequestOutcome::Refused);
+    /// Records a login or an app login.
+    pub(crate) fn record_login(self, caller: &Caller, event: Event, details: LoginDetails<'_>) {
+        if !details.omits_line {
+            self.write_line(caller, &event, || self.login_line(caller, &event, details));
+        }
+        let events = self.service.events();
+        if details.has_command && self.derives_events() {
+            events.credit_login();
+        } else {
+            events.record(event);
+        }
     }
 
-    /// Creates the audit line for a login whose password is about to be checked.
-    pub(crate) fn login_line(self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
-        self.state.queue.as_ref()?;
-        let line = match (attempt.account, attempt.selector) {
-            (Some(account), _) => object_line(account),
-            (None, id @ ObjectSelector::AccountId(_)) => selector_line(id),
-            // An unknown username is often a password that was typed into the wrong field.
-            (None, _) => AuditLine::default(),
-        };
-        Some(AuditLine {
-            actor: admin_name(attempt.caller),
-            ..login(attempt.caller, line)
-        })
-    }
-
-    /// Writes a login with a token, or with a recently verified password, to the audit log.
-    pub(crate) fn record_known_login(
+    /// Creates the line of a login. Returns none if it exceeds the rate limit for denials.
+    fn login_line(
         self,
         caller: &Caller,
-        principal: &Principal,
-    ) -> Result<(), ServiceError> {
-        if self.state.queue.is_none() {
-            return Ok(());
-        }
-        let account = match principal.account() {
-            Some(id) => self.service.node.read()?.object(&id)?,
-            None => None,
+        event: &Event,
+        details: LoginDetails<'_>,
+    ) -> Option<AuditLine> {
+        let is_app_login = event.kind == EventKind::AppLogin;
+        // No delay slows down these failures, unlike wrong passwords and tokens.
+        let is_unthrottled = is_app_login || event.method == Some(LoginWay::Passkey);
+        let left_out = if event.failure.is_some() && is_unthrottled {
+            self.admit_refusal()?
+        } else {
+            0
         };
-        let identity = self.actor_line(principal);
-        let line = AuditLine {
-            actor: admin_name(caller),
-            token: identity.token,
-            token_label: identity.token_label,
-            ..account.as_ref().map(object_line).unwrap_or_default()
-        };
-        self.record(Some(login(caller, line)), AuditedRequestOutcome::Done);
-        Ok(())
-    }
-
-    /// Writes a login with an invalid token to the audit log.
-    pub(crate) fn record_wrong_token(self, caller: &Caller, token: TokenId) {
-        if self.state.queue.is_some() {
-            let mut line = login(caller, AuditLine::default());
-            line.token = token.to_string();
-            self.record(Some(line), AuditedRequestOutcome::Refused);
+        let mut line = AuditLine::default();
+        // If the directory cannot be read, the line has no names.
+        if let Some(id) = &event.account
+            && let Ok(view) = self.service.node.read()
+        {
+            if let Ok(Some(account)) = view.object(id) {
+                line = object_line(&account);
+            }
+            if event.failure.is_none()
+                && let Some(token) = &details.token
+                && let Ok(Some(token)) = view.token(token)
+            {
+                token.label.as_str().clone_into(&mut line.token_label);
+            }
         }
+        let actor = if is_app_login {
+            line.action = "open_app";
+            line.actor_login_name.clone_from(&line.display_name);
+            event.account.map(ChangeAuthor::Account)
+        } else {
+            line.action = "login";
+            caller.admin.clone().map(ChangeAuthor::Admin)
+        };
+        line.actor = actor.map(|actor| actor.to_string()).unwrap_or_default();
+        line.app = event.app.map(|id| self.app_name(&id)).unwrap_or_default();
+        line.token = details.token.map(|id| id.to_string()).unwrap_or_default();
+        line.left_out = left_out;
+        line.outcome = AuditedRequestOutcome::Done;
+        if let Some(failure) = event.failure {
+            line.outcome = AuditedRequestOutcome::Refused;
+            line.set_reason(details.reason.unwrap_or(failure.label()));
+        }
+        Some(line)
     }
-}
-
-/// Turns a line about an account into the line of a login.
-fn login(caller: &Caller, mut line: AuditLine) -> AuditLine {
-    line.action = "login";
-    line.address = caller.address.to_string();
-    line
-}
-
-/// The actor of a login; empty unless the client has an admin certificate.
-fn admin_name(caller: &Caller) -> String {
-    let admin = caller.admin.clone().map(ChangeAuthor::Admin);
-    admin.map_or_else(String::new, |admin| admin.to_string())
 }

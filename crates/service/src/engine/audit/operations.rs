@@ -57,11 +57,7 @@ pub(super) fn operation_line(operation: &Operation, now: Time, schema: &Schema) 
                 HashChange::Rehash(_) => "hashed anew",
                 HashChange::Remove => "removed",
             };
-            let action = match operation.as_members_only() {
-                Some(_) => "change_members",
-                None => "change",
-            };
-            (action, line)
+            (change_action(operation), line)
         }
         Operation::AddTimedMembers(timed) => {
             let members = truncate_names(timed.members.iter());
@@ -199,7 +195,7 @@ pub(super) fn operation_line(operation: &Operation, now: Time, schema: &Schema) 
             let mut line = account_id_line(login.account);
             let tokens = [&login.session].into_iter().chain(&login.device);
             line.added = tokens.map(|token| format!("token {}", token.id)).collect();
-            line.display_name = format!("factor {}", login.proof.token);
+            line.reason = format!("factor {}", login.proof.token);
             ("second_factor_login", line)
         }
         Operation::CountWrongCode { factor } => {
@@ -255,6 +251,14 @@ pub(super) fn operation_line(operation: &Operation, now: Time, schema: &Schema) 
         Operation::RaiseLevel { to } => ("raise_level", named(&format!("level {}", to.0))),
     };
     AuditLine { action, ..line }
+}
+
+/// The audit action of an [`Operation::Change`].
+pub(super) fn change_action(operation: &Operation) -> &'static str {
+    match operation.as_members_only() {
+        Some(_) => "change_members",
+        None => "change",
+    }
 }
 
 /// Creates a line that has only the name of what the request concerns.

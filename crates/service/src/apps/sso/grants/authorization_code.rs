@@ -6,8 +6,8 @@
 use std::ops::Deref;
 
 use quorid_directory::{
-    GrantState, OauthAppGrant, ObjectId, PlantedBug, RequestId, Time, TokenId, is_planted,
-    levels::Level,
+    ClientAddress, GrantState, OauthAppGrant, ObjectId, PlantedBug, RequestId, Time, TokenId,
+    is_planted, levels::Level,
 };
 use quorid_oidc::{
     ApiRequest, AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, OauthScopeSet,
@@ -56,6 +56,7 @@ impl Sso<'_> {
     #[must_use]
     pub fn issue_code(
         self,
+        caller: &Caller,
         issuer: &CurrentIssuer,
         request: &AuthorizationRequest,
         user: &SessionUser,
@@ -70,6 +71,7 @@ impl Sso<'_> {
             user.logged_in.0,
             self.service.clock.now().0,
         );
+        code.browser = caller.address.to_string();
         let mut apis = apis.into_iter().map(|admitted| ChosenApi {
             id: admitted.api.id.to_string(),
             scopes: admitted.scopes,
@@ -163,8 +165,13 @@ impl Sso<'_> {
         let api = code.api.as_ref().and_then(stored_access);
         grant.additional_apis = code.further_apis.iter().filter_map(stored_access).collect();
         let token = self.refreshable_grant(app, (id, &secret), grant, api)?;
+        // The login is that of the user's browser, not of the app's server that sends the code.
+        let mut browser = caller.clone();
+        if let Ok(address) = ClientAddress::parse(&code.browser) {
+            browser.address = address;
+        }
         let active = self
-            .store_grant(caller, (session, account), Some(request_id), token)
+            .store_grant(&browser, app, (session, account), Some(request_id), token)
             .await?;
         // A request id is executed only once. So if the code was redeemed before, `active` is the
         // grant from that time, and the next two checks decide whether this is a harmless retry.

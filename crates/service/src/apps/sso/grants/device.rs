@@ -223,9 +223,9 @@ impl Sso<'_> {
             token: self.refreshable_grant(&device.app, (id, &secret), grant, api)?,
         };
         self.service.submit(caller, principal, operation).await?;
-        self.service
-            .logins()
-            .app_visited(caller, user.account.id, &device.app, None);
+        let session = (user.session, user.account.id);
+        let logins = self.service.logins();
+        logins.app_opened(caller, session, user.login, device.app.id);
         Ok(())
     }
 

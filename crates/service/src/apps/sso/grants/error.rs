@@ -1,6 +1,9 @@
 //! Reasons why a client gets no tokens or data.
 
-use quorid_directory::{InvalidGrant, access::Refusal, client::FlowRefusal};
+use quorid_directory::{
+    AccountToken, InvalidGrant, LoginMethod, OauthAppGrant, ObjectId, TokenId, access::Refusal,
+    client::FlowRefusal,
+};
 use quorid_oidc::OauthError;
 use quorid_storage::Fault;
 
@@ -134,9 +137,20 @@ pub enum GrantRefusal {
     /// The token is the result of too many exchanges.
     #[error("it was exchanged too many times")]
     TooManyActors,
-    /// The user has no access to the grant's API.
-    #[error(transparent)]
-    Api(Refusal),
+    /// The user has no access to the app, or to the grant's API.
+    #[error("{refusal}")]
+    NoAccess {
+        /// The user who has logged in.
+        user: ObjectId,
+        /// The app that asks for tokens.
+        app: ObjectId,
+        /// The browser session of the login.
+        session: TokenId,
+        /// The sign-in method, unless it is no longer known.
+        method: Option<LoginMethod>,
+        /// The reason for the denial.
+        refusal: Refusal,
+    },
     /// The grant is invalid.
     #[error(transparent)]
     Grant(#[from] InvalidGrant),
@@ -164,6 +178,19 @@ pub enum GrantRefusal {
     /// The state machine rejected the command.
     #[error(transparent)]
     Rules(Box<ServiceError>),
+}
+
+impl GrantRefusal {
+    /// The refusal for a stored grant whose user has no access.
+    pub(super) fn no_access(token: &AccountToken, grant: &OauthAppGrant, refusal: Refusal) -> Self {
+        Self::NoAccess {
+            user: token.account,
+            app: grant.app,
+            session: grant.session,
+            method: Some(token.login),
+            refusal,
+        }
+    }
 }
 
 impl GrantError {

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use quorid_directory::{ApiAccess, CALLS_API, Operation, PresentedToken, TokenSecret};
+use quorid_directory::{
+    ApiAccess, CALLS_API, InvalidGrant, ObjectView as _, Operation, PresentedToken, TokenSecret,
+};
 use quorid_oidc::{ApiRequest, OauthScope, OauthScopeSet, SecretFromOauthClient};
 
 use super::{
@@ -12,7 +14,7 @@ use super::{
 use crate::{
     Caller,
     apps::sso::{
-        AuthenticatedClient, CurrentIssuer, Sso,
+        AuthenticatedClient, CurrentIssuer, Sso, SsoApp,
         apis::{ScopedApi, api_scopes},
         keycloak::may_be_offline,
         refresh_text::{self, RefreshToken, next_secret},
@@ -40,10 +42,13 @@ impl Sso<'_> {
         // reuse.
         client.check_binding(sent.key.as_ref())?;
         let presented = sent.presented;
-        let mut active = self
-            .find_grant(&presented.id)
-            .await?
-            .map_err(|invalid| refused(invalid.into()))?;
+        let mut active = match self.look_up_grant(&presented.id).await? {
+            Ok(active) => active,
+            Err(invalid) => {
+                let refusal = Box::pin(self.reject_refresh(issuer, app, &sent, invalid)).await?;
+                return Err(refused(refusal));
+            }
+        };
         if active.grant.app != app.id {
             return Err(refused(GrantRefusal::OtherApp));
         }
@@ -73,6 +78,32 @@ impl Sso<'_> {
             refresh_token,
         };
         Ok((redeemed, api))
+    }
+
+    /// Ends a grant that has lost its access, and returns the refusal for its refresh token.
+    async fn reject_refresh(
+        self,
+        issuer: &CurrentIssuer,
+        app: &SsoApp,
+        sent: &RefreshToken,
+        invalid: InvalidGrant,
+    ) -> Result<GrantRefusal, GrantError> {
+        let id = &sent.presented.id;
+        // Ending the grant may remove its record, which names the user.
+        let token = self.service.node.read()?.token(id)?;
+        if invalid.is_loss() {
+            self.end_lost_grant(id).await?;
+        }
+        // Only the grant's own app and token can cause a failure in the user's history.
+        if let InvalidGrant::Refused(refusal) = invalid
+            && let Some(token) = &token
+            && let Some(grant) = &token.grant
+            && grant.app == app.id
+            && sent.was_issued(issuer, token)
+        {
+            return Ok(GrantRefusal::no_access(token, grant, refusal));
+        }
+        Ok(invalid.into())
     }
 
     /// Decides the OpenID Connect scopes and the API of the new access token.

@@ -146,7 +146,7 @@ impl Sso<'_> {
             grant,
         );
         let active = self
-            .store_grant(caller, (user.session, user_id), None, token)
+            .store_grant(caller, app, (user.session, user_id), None, token)
             .await?;
 
         // Build the assertion from the stored grant, and sign it.
