@@ -32,6 +32,7 @@ owners-more = Weitere Mitglieder
 owners-review-lead = Verlängern Sie alle, die bleiben sollen. Die übrigen Mitgliedschaften enden zur angegebenen Zeit.
 owners-permanent = unbefristet
 owners-due = endet bald
+owners-last-used = Zuletzt benutzt
 owners-selection = Auswahl
 owners-selected = Ausgewählte Mitglieder
 owners-renew = Für { $duration } verlängern

@@ -32,6 +32,7 @@ owners-more = More members
 owners-review-lead = Renew the members who should stay. The other memberships expire at the time shown.
 owners-permanent = no expiry
 owners-due = expires soon
+owners-last-used = Last used
 owners-selection = Selection
 owners-selected = Selected members
 owners-renew = Renew for { $duration }

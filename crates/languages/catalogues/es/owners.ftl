@@ -32,6 +32,7 @@ owners-more = Más miembros
 owners-review-lead = Renueve a quienes deban quedarse. Las demás pertenencias terminan en la fecha indicada.
 owners-permanent = sin caducidad
 owners-due = termina pronto
+owners-last-used = Último uso
 owners-selection = Selección
 owners-selected = Miembros seleccionados
 owners-renew = Renovar por { $duration }

@@ -32,6 +32,7 @@ owners-more = Autres membres
 owners-review-lead = Renouvelez les membres qui doivent rester. Les autres appartenances prennent fin à la date indiquée.
 owners-permanent = sans expiration
 owners-due = se termine bientôt
+owners-last-used = Dernière utilisation
 owners-selection = Sélection
 owners-selected = Membres sélectionnés
 owners-renew = Renouveler pour { $duration }

@@ -32,6 +32,7 @@ owners-more = Mais membros
 owners-review-lead = Renove quem deve ficar. As outras participações terminam na data indicada.
 owners-permanent = sem expiração
 owners-due = termina em breve
+owners-last-used = Último uso
 owners-selection = Seleção
 owners-selected = Membros selecionados
 owners-renew = Renovar por { $duration }

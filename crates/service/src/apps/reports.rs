@@ -11,6 +11,7 @@
 //! changes.
 
 mod counts;
+mod last_use;
 mod pages;
 
 use std::{

@@ -92,6 +92,8 @@ pub struct Roster {
     pub review: Option<Review>,
     /// Whether the client may change the members. The owners of a privileged group may not.
     pub may_change: bool,
+    /// Whether the group gives access to any app.
+    pub has_apps: bool,
     /// Members that are due for review, then the others, each by name.
     pub members: Vec<RosterEntry>,
     /// The member after which the next page begins.
@@ -113,6 +115,8 @@ pub struct RosterEntry {
     pub end: Option<Time>,
     /// Whether the membership is due for review.
     pub is_due: bool,
+    /// The last day (UTC) on which the user opened one of the group's apps, if any is recorded.
+    pub last_used: Option<Time>,
 }
 
 /// The service's operations for group owners and membership requests.
@@ -339,8 +343,10 @@ impl Delegation<'_> {
                 .take(MEMBERS_MAX);
             expiries.extend(due.map(|(end, member)| (member, Some(end))));
         }
+        let apps = delegation::offered_apps(&view, now, &group)?;
         let mut members = Vec::new();
         for (id, end) in expiries {
+            let last_used = last_used(&view, &id, &apps)?;
             let is_due =
                 matches!((review, end), (Some(review), Some(end)) if review.is_due(end, now));
             members.extend(view.object(&id)?.map(|member| RosterEntry {
@@ -350,6 +356,7 @@ impl Delegation<'_> {
                 real_name: member.text(REAL_NAME).to_owned(),
                 end,
                 is_due,
+                last_used,
             }));
         }
         // `false` sorts first, so the members that are due precede the others.
@@ -359,10 +366,27 @@ impl Delegation<'_> {
             version: group.version,
             review,
             may_change: authority == Authority::Role || !is_privileged(&view, &group.id)?,
+            has_apps: !apps.is_empty(),
             members,
             next: page.next.map(|last| (last.kind, last.member)),
         })
     }
+}
+
+/// The last day on which a user opened one of these apps.
+fn last_used(
+    view: &ReadView,
+    user: &ObjectId,
+    apps: &[DirectoryObject],
+) -> Result<Option<Time>, Fault> {
+    if apps.is_empty() {
+        return Ok(None);
+    }
+    let checklist = view.checklist(user)?.unwrap_or_default();
+    let days = apps
+        .iter()
+        .filter_map(|app| checklist.line(&app.id)?.last_opened);
+    Ok(days.max())
 }
 
 /// The members that are due for review, with their expiry times, the earliest first.

@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use quorid_api::proto::{Attribute, groups_client::GroupsClient};
+use quorid_api::proto::{
+    AccessQuery, Attribute, ListAccessRequest, groups_client::GroupsClient,
+    reports_client::ReportsClient,
+};
+use quorid_directory::Time;
 use quorid_outbound::email::MailTlsMode;
 use tokio::{sync::mpsc::UnboundedReceiver, time::timeout};
 
@@ -172,6 +176,56 @@ async fn a_user_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     testbed.pass_s(11 * DAY_S);
     testbed.browser().log_in(&app, "ana").await.code();
     assert_eq!(testbed.browser().log_in(&app, "ben").await.page().0, 403);
+}
+
+/// The day on which ana had last opened the app, in a report about `time`.
+async fn last_opened(testbed: &SsoTestbed, time: Time) -> Option<Time> {
+    let mut query = AccessQuery {
+        account: "accounts/login:ana".to_owned(),
+        resource: "accounts/login:gitea".to_owned(),
+        ..AccessQuery::default()
+    };
+    query.time.get_or_insert_default().seconds = (time.0 / 1_000).cast_signed();
+    let request = ListAccessRequest {
+        query: Some(query),
+        ..ListAccessRequest::default()
+    };
+    let mut client = ReportsClient::new(testbed.admin.clone());
+    let report = client.list_access(request).await.expect("a report");
+    let day = report.into_inner().entries[0].last_opened_day?;
+    Some(Time(day.seconds.cast_unsigned() * 1_000))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reviews_and_past_reports_show_the_last_use_of_an_app() {
+    let testbed = SsoTestbed::start().await;
+    let review = delegate(&testbed).await;
+    let (mut olga, page) = visit(&testbed, "olga", &review).await;
+    for member in ["ana", "ben"] {
+        olga.press(&page, "Add", &[("member", member)]).await;
+    }
+    let now = || testbed.servers[0].server.service().time();
+    let app = testbed.gitea.authorization(&[]);
+    // Each login is early on a day of its own, and is followed by two days without one.
+    testbed.pass_s(DAY_S - now().0 / 1_000 % DAY_S);
+    let mut times = vec![(now(), None)];
+    testbed.pass_s(60);
+    for _ in 0..2 {
+        testbed.browser().log_in(&app, "ana").await.code();
+        let day = now().day();
+        testbed.pass_s(2 * DAY_S);
+        times.push((now(), Some(day)));
+        testbed.pass_s(DAY_S);
+    }
+    for &(time, expected) in &times {
+        assert_eq!(last_opened(&testbed, time).await, expected, "at {time}");
+    }
+
+    let (_, page) = visit(&testbed, "olga", &review).await;
+    let latest = times[2].1.expect("a day").to_string();
+    let (latest, _) = latest.split_once('T').expect("a date");
+    assert!(page.contains("Last used"), "{page}");
+    assert_eq!(page.matches(latest).count(), 1, "only ana: {page}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

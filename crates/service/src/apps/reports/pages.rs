@@ -13,7 +13,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::Instant;
 
-use super::{Cursor, Error, Page, Point, Request, TIME_LIMIT};
+use super::{Cursor, Error, Page, Point, Request, TIME_LIMIT, last_use};
 use crate::{
     ServiceError,
     history::changes::{check_since, last_before},
@@ -30,10 +30,15 @@ const PRESENT_BYTES_MAX: usize = 768 << 10;
 const INDEX_BYTES_MAX: usize = 256 << 20;
 
 /// A row of a report.
-pub(super) trait Row: Send + 'static {
+pub(super) trait Row: Sized + Send + 'static {
     /// Approximate size in a response: the lengths of the texts, plus rough constants for ids,
     /// times and framing.
     fn bytes(&self) -> usize;
+
+    /// Adds the facts that the history does not have to a page about a past time.
+    fn complete(_rows: &mut [Self], _view: &ReadView, _time: Time) -> Result<(), Fault> {
+        Ok(())
+    }
 }
 
 impl Row for Entry {
@@ -46,6 +51,10 @@ impl Row for Entry {
         let texts = self.paths.iter().flatten().chain(permissions);
         let texts = texts.chain(&self.clients).chain([&self.resource.name]);
         refusal_bytes + row_bytes(&self.holder, texts)
+    }
+
+    fn complete(rows: &mut [Self], view: &ReadView, time: Time) -> Result<(), Fault> {
+        last_use::fill(rows, view, time)
     }
 }
 
@@ -139,6 +148,9 @@ pub(super) fn read<T: Row>(
             });
             break;
         }
+    }
+    if request.time.is_some() {
+        T::complete(&mut page.rows, view, end.time)?;
     }
     Ok(page)
 }

@@ -21,7 +21,7 @@ use crate::{
         forms::ACTION,
         page::{
             FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
-            PageSection, SuggestionKind, Tone,
+            PageSection, SuggestionKind, Tone, day,
         },
     },
     url::Url,
@@ -138,13 +138,18 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
     } else if roster.review.is_some() {
         members = members.lead(language.text("owners-review-lead"));
     }
-    let head = ["owners-selection", "owners-member", "access-until"].map(|id| language.text(id));
+    let mut head = ["owners-selection", "owners-member", "access-until"]
+        .map(|id| language.text(id))
+        .to_vec();
+    if roster.has_apps {
+        head.push(language.text("owners-last-used"));
+    }
     // The first column has the checkboxes. Omit it if the visitor may not change the members.
     let first_column = if roster.may_change { 0 } else { 1 };
     let rows = roster
         .members
         .iter()
-        .map(|member| row(visit, member).split_off(first_column));
+        .map(|member| row(visit, roster, member).split_off(first_column));
     let table = HtmlTable {
         selection: (roster.may_change && !roster.members.is_empty())
             .then(|| selection_form(visit, roster)),
@@ -198,7 +203,7 @@ fn selection_form(visit: &Visit, roster: &Roster) -> PageForm {
     form
 }
 
-fn row(visit: &Visit, member: &RosterEntry) -> Vec<HtmlTableCell> {
+fn row(visit: &Visit, roster: &Roster, member: &RosterEntry) -> Vec<HtmlTableCell> {
     let language = visit.language;
     let detail = if member.kind == ObjectKind::Group {
         language.text("access-group")
@@ -211,7 +216,7 @@ fn row(visit: &Visit, member: &RosterEntry) -> Vec<HtmlTableCell> {
     );
     // An owner cannot renew their own membership, and selecting it would fail the whole form.
     let is_other = member.id != visit.visitor.account.id;
-    vec![
+    let mut cells = vec![
         HtmlTableCell {
             checkbox: is_other
                 .then(|| (format_member(member.kind, member.id), member.name.clone())),
@@ -224,5 +229,10 @@ fn row(visit: &Visit, member: &RosterEntry) -> Vec<HtmlTableCell> {
                 .then(|| Tone::Warning.badge(language.text("owners-due"))),
             ..HtmlTableCell::text(until)
         },
-    ]
+    ];
+    if roster.has_apps {
+        let last_used = member.last_used.map(day).unwrap_or_default();
+        cells.push(HtmlTableCell::text(last_used));
+    }
+    cells
 }

@@ -42,7 +42,8 @@ pub struct Entry {
     pub paths: Vec<Vec<String>>,
     /// The names of the clients by which the account reaches an API.
     pub clients: BTreeSet<String>,
-    /// The day on which the user last opened the app. Only a report about the present has it.
+    /// The day on which the user last opened the app. In a report about the past, the caller adds
+    /// it from the event log.
     pub last_opened: Option<Time>,
     /// The accounts and groups that own a group of the paths, or may join it on their own.
     pub owners: BTreeSet<String>,

@@ -138,7 +138,7 @@ fn check_doors(world: &World, entries: &[AccessEntry], admitted: &BTreeSet<(Key,
     }
 }
 
-/// Reads all pages, without the days of last use, which only the present has.
+/// Reads all pages, without the days of last use, which the model does not have.
 async fn list(world: &World, mut query: AccessQuery) -> (Vec<AccessEntry>, AccessPage) {
     let mut entries = Vec::new();
     loop {
