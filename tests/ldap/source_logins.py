@@ -100,7 +100,10 @@ def expired_passwords(site: Site) -> None:
         answer = bind(site, f"uid={name},dc=example,dc=org", FIRST)
         expect("an LDAP client is told too", ("(49)" in answer, EXPIRED in answer), (True, True))
         expect("a wrong password reveals nothing", WRONG in site.log_in(name, SECOND).page.text, True)
-        site.expect_output("logins", name, says="password expired or must be changed")
+        wait_for(
+            lambda name=name: "password expired or must be changed" in site.quorid("logins", name).stdout,
+            "the login history has the reason",
+        )
     expect("the log has the reason", EXPIRED in site.cluster.restarted[0].log.read_text(), True)
     wait_for(lambda: "password expired or must be changed" in audit_log(site).read_text(), "the audit log has it")
 

@@ -432,7 +432,7 @@ def errors(site: Site) -> None:
         for method, body in [("GET", None), ("PATCH", b"{}"), ("DELETE", None)]:
             check_problem(f"{method} {path}", api.send(method, path, body), 404)
     other_kinds = {"/users/ana": "/service-accounts/ana", "/service-accounts/backup": "/users/backup"}
-    for part in ["tokens", "logins", "changes"]:
+    for part in ["tokens", "changes"]:
         for account, other_kind in other_kinds.items():
             check(f"GET {account}/{part}", api.send("GET", f"{account}/{part}").status, 200)
             check_problem(f"GET {other_kind}/{part}", api.send("GET", f"{other_kind}/{part}"), 404)

@@ -46,7 +46,7 @@ use tokio::time::Instant;
 
 use self::{
     by_token::TokenLastUseTimes, guard::PasswordGuessThrottle, logins::VerifiedLoginCache,
-    rate_limiter::RateLimiter, recent_logins::LoginTable,
+    rate_limiter::RateLimiter, recent_logins::Tally,
 };
 use crate::{Caller, DirectoryService};
 
@@ -97,7 +97,7 @@ pub(crate) struct State {
     guard: Arc<PasswordGuessThrottle>,
     logins: VerifiedLoginCache,
     token_uses: TokenLastUseTimes,
-    login_table: Arc<Mutex<LoginTable>>,
+    login_tally: Mutex<Tally>,
     password_resets: RateLimiter,
     device_logins: RateLimiter,
 }
@@ -113,7 +113,7 @@ impl State {
             passwords,
             logins: VerifiedLoginCache::new(entropy),
             token_uses: TokenLastUseTimes::default(),
-            login_table: Arc::default(),
+            login_tally: Mutex::default(),
             password_resets: RateLimiter::new(20, Duration::from_hours(24)),
             device_logins: RateLimiter::new(30, Duration::from_mins(10)),
         }

@@ -181,10 +181,10 @@ pub(crate) const ACCESS: PageTokenFormat<reports::Cursor> = PageTokenFormat {
     },
 };
 
-pub(crate) const LOGINS: PageTokenFormat<Time> = PageTokenFormat {
-    list: 10,
-    encode: |before| before.0.to_be_bytes().to_vec(),
-    decode: |before| Some(Time(u64::from_be_bytes(before.try_into().ok()?))),
+pub(crate) const LOGINS: PageTokenFormat<EventId> = PageTokenFormat {
+    list: 30,
+    encode: |before| before.to_string().into_bytes(),
+    decode: |before| str::from_utf8(before).ok()?.parse().ok(),
 };
 
 pub(crate) const OFFBOARDINGS: PageTokenFormat<(Time, ObjectId)> = PageTokenFormat {

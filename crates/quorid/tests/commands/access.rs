@@ -506,7 +506,8 @@ async fn the_logins_of_all_servers_are_one_list_that_outlives_their_restart() {
         let listed: Value =
             serde_json::from_str(&directory.succeed(&words("logins --all --output json")))
                 .expect("JSON");
-        if listed["missing_servers"][0].is_null() {
+        // A server replicates the failures that it has saved soon after its start.
+        if !listed["logins"][2].is_null() {
             break listed["logins"].as_array().cloned().expect("a list");
         }
         assert!(std::time::Instant::now() < deadline, "{listed}");

@@ -1,32 +1,41 @@
-//! Recent logins of each account, and the numbers of logins in each hour.
+//! Summaries of the logins in the event log: those of the last week, and their numbers by hour.
 //!
-//! Each server keeps the logins that it has answered, in memory and in a file. They are not
-//! replicated, because then any stranger could cause a write with each wrong password. A reader
-//! gets the logins of all servers that answer.
+//! They include the events that still wait at this server, so that an admin sees an attempt right
+//! after it has failed. Events that wait at other servers appear about a second later.
 
-mod everybody;
-mod peers;
+mod entries;
+mod hourly;
 mod recording;
-mod table;
 
-use std::{cmp::Reverse, net::IpAddr};
+use std::{cmp::Reverse, net::IpAddr, sync::Arc};
 
-use parking_lot::MutexGuard;
 pub use quorid_directory::events::{Interface, LoginFailure, LoginWay};
 use quorid_directory::{
-    Action, DirectoryObject, ObjectId, ObjectSelector, Principal, Time, cli_client::find_client,
+    Action, DirectoryObject, FeatureLevel, ObjectId, ObjectSelector, ObjectView as _, Principal,
+    StateView as _, Time,
+    events::{Event, EventFilter, EventId, EventKind, Outcome},
 };
-use quorid_state::ReadView;
+use quorid_runtime::turns::{SEARCHES, turn};
+use quorid_state::{EventRange, ReadView};
 
-pub use self::everybody::AllLogins;
-pub(crate) use self::table::LoginTable;
-use self::table::{HOUR_MS, HOURS, MergedAttempts};
+use self::entries::Entries;
+pub(crate) use self::hourly::Tally;
+pub use self::hourly::{HourlyLogins, LoginCounts};
 use crate::{
-    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, apps::sso::to_sso_app,
-    events::is_admin,
+    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, events::is_admin,
+    model::objects::object_or_deleted,
 };
 
-/// Recent logins of one account, at all servers.
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+/// Number of matching events that are read before other requests get their turn.
+const STEP_EVENTS: usize = 10_000;
+/// Number of steps after which a search ends, even if it is not complete.
+const STEPS_MAX: usize = 20;
+/// Number of waiting events on the first page of all logins. Below the feature level `EVENTS`, more
+/// may wait than fit into a response.
+const PENDING_MAX: usize = 5_000;
+
+/// Recent logins of one account.
 #[derive(Debug)]
 pub struct RecentLogins {
     /// Username of the account.
@@ -38,12 +47,10 @@ pub struct RecentLogins {
 }
 
 impl RecentLogins {
-    /// Time for which an entry is kept after its last login, in ms.
+    /// Age up to which logins are listed, in ms. The event log keeps them longer.
     pub const KEPT_MS: u64 = 7 * 24 * HOUR_MS;
     /// Maximum number of an account's entries for successful logins, and of those for failed ones.
     pub const OF_ACCOUNT_MAX: usize = 20;
-    /// Maximum number of a server's entries for successful logins, and of those for failed ones.
-    pub const OF_SERVER_MAX: usize = 50_000;
 }
 
 /// Identical logins of an account on one day (UTC), merged into one entry.
@@ -67,24 +74,15 @@ pub struct LoginEntry {
     pub failure: Option<LoginFailure>,
 }
 
-/// Numbers of logins in the last hours, at all servers.
+/// A page of the recent logins of all accounts.
 #[derive(Debug)]
-pub struct HourlyLogins {
-    /// The hours, the oldest first. The last one is the current, incomplete hour.
-    pub hours: Vec<LoginCounts>,
+pub struct AllLogins {
+    /// The id and username of an account, with one of its entries. The newest are first.
+    pub entries: Vec<(ObjectId, String, LoginEntry)>,
+    /// The value of `before` for the next page; `None` on the last page.
+    pub next: Option<EventId>,
     /// Names of the servers whose logins are missing.
     pub missing_servers: Vec<String>,
-}
-
-/// Numbers of logins in one hour.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LoginCounts {
-    /// Beginning of the hour.
-    pub start: Time,
-    /// Successful logins. Opening an app in an existing session is not counted.
-    pub succeeded: u64,
-    /// Failed logins, including those with an unknown name.
-    pub failed: u64,
 }
 
 /// The service's operations for recent logins.
@@ -101,18 +99,7 @@ impl DirectoryService {
     }
 }
 
-impl<'a> Logins<'a> {
-    /// Locks the table of this server's logins.
-    fn table(self) -> MutexGuard<'a, LoginTable> {
-        self.service.authentication.login_table.lock()
-    }
-
-    /// Drops the entries that are too old to be listed.
-    pub(crate) fn expire(self) {
-        let now = self.service.clock.now();
-        self.table().advance(now);
-    }
-
+impl Logins<'_> {
     /// Returns the recent logins of an account, for its owner and for those who may read its
     /// history or set its password.
     pub async fn recent(
@@ -124,62 +111,171 @@ impl<'a> Logins<'a> {
         let service = self.service;
         service.wait_until_fresh(caller, consistency).await?;
         let reader = self.authorize(caller, selector).await?;
-        let (others, missing_servers) = self.ask_others(Some(reader.account)).await;
-        let now = service.clock.now();
-        let mut all = self.table().of_account(&reader.account, now);
-        all.extend(others.iter().flat_map(peers::attempts));
-        let merged = merge_for(&reader, all);
-        let view = service.node.read()?;
-        let mut entries = Vec::new();
-        // Successes and failures have separate limits, so that neither can push the other out.
-        let mut successes = 0;
-        let mut failures = 0;
-        for attempts in merged {
-            let count = match attempts.attempt.failure {
-                Some(_) => &mut failures,
-                None => &mut successes,
+        let mut logins = Vec::new();
+        // Successes and failures have separate limits, so that neither can hide the other.
+        for outcome in [Outcome::Success, Outcome::Failure] {
+            let filter = EventFilter {
+                account: Some(reader.account),
+                outcome: Some(outcome),
+                ..self.recent_filter()
             };
-            *count += 1;
-            if *count <= RecentLogins::OF_ACCOUNT_MAX {
-                entries.push(entry(&view, attempts)?);
-            }
+            let mut entries = Entries::new(reader.sees_addresses);
+            let start = self.add_pending(&mut entries, &filter)?;
+            self.add_stored(caller, &mut entries, &filter, start, usize::MAX)
+                .await?;
+            let view = service.node.read()?;
+            let newest = entries.newest(&view, RecentLogins::OF_ACCOUNT_MAX)?;
+            logins.extend(newest.into_iter().map(|(_, entry)| entry));
         }
+        logins.sort_by_key(|entry| Reverse(entry.time));
+        let view = service.node.read()?;
         let recent = RecentLogins {
             login_name: reader.login_name,
-            entries,
-            missing_servers,
+            entries: logins,
+            missing_servers: self.missing_servers(&view)?,
         };
         AtRevision::read_from(&view, recent)
     }
 
-    /// Returns the numbers of logins in each of the last hours, for user managers and admins.
-    /// Servers keep a week.
-    pub async fn hourly(
+    /// Returns about `limit` entries for the logins before a position, for those who may read the
+    /// history. Identical logins are merged within a page. A page may be short or empty although
+    /// more follow.
+    pub async fn all(
         self,
         caller: &Caller,
-        hour_count: u64,
-    ) -> Result<AtRevision<HourlyLogins>, ServiceError> {
+        before: Option<EventId>,
+        only_failed: bool,
+        limit: usize,
+    ) -> Result<AtRevision<AllLogins>, ServiceError> {
         let service = self.service;
         service.refresh_permissions(caller).await?;
-        service.authorize_auditor(caller, "counting logins").await?;
-        let (others, missing_servers) = self.ask_others(None).await;
-        let mut all = self.table().hours();
-        all.extend(others.iter().flat_map(peers::hours));
-        let current_hour = service.clock.now().0 / HOUR_MS;
-        let hours = (0..hour_count.min(HOURS)).rev().map(|ago| {
-            let start = Time(current_hour.saturating_sub(ago) * HOUR_MS);
-            let per_server = all.iter().filter(|hour| hour.start == start);
-            LoginCounts {
-                start,
-                succeeded: per_server.clone().map(|hour| hour.succeeded).sum(),
-                failed: per_server.map(|hour| hour.failed).sum(),
-            }
-        });
-        let hourly = HourlyLogins {
-            hours: hours.collect(),
-            missing_servers,
+        let principal = service.authorize_auditor(caller, "reading logins").await?;
+        let filter = EventFilter {
+            outcome: only_failed.then_some(Outcome::Failure),
+            ..self.recent_filter()
         };
-        AtRevision::read_from(&service.node.read()?, hourly)
+        let sees_addresses = is_admin(caller, &service.node.read()?, &principal)?;
+        let mut entries = Entries::new(sees_addresses);
+        let start = match before {
+            Some(before) => before,
+            None => self.add_pending(&mut entries, &filter)?,
+        };
+        let next = self
+            .add_stored(caller, &mut entries, &filter, start, limit)
+            .await?;
+        let view = service.node.read()?;
+        let mut named = Vec::new();
+        for (id, entry) in entries.newest(&view, usize::MAX)? {
+            if let Some(account) = object_or_deleted(&view, &id)? {
+                named.push((id, account.username().to_owned(), entry));
+            }
+        }
+        let all = AllLogins {
+            entries: named,
+            next,
+            missing_servers: self.missing_servers(&view)?,
+        };
+        AtRevision::read_from(&view, all)
+    }
+
+    /// Matches the logins that are recent enough to be listed.
+    fn recent_filter(self) -> EventFilter {
+        let now = self.service.clock.now();
+        EventFilter {
+            kinds: vec![EventKind::Login, EventKind::AppLogin],
+            since: Some(Time(now.0.saturating_sub(RecentLogins::KEPT_MS))),
+            ..EventFilter::default()
+        }
+    }
+
+    /// Adds the events that wait at this server. Returns the position in the log before which all
+    /// others are.
+    fn add_pending(
+        self,
+        entries: &mut Entries,
+        filter: &EventFilter,
+    ) -> Result<EventId, ServiceError> {
+        let (view, pending) = self.snapshot(filter)?;
+        for event in pending.iter().take(PENDING_MAX) {
+            entries.add(event);
+        }
+        let (_, last) = view.event_ids()?;
+        Ok(EventId::end_of(last.revision))
+    }
+
+    /// Adds the events before a position, until there are `limit` entries or the steps are used up.
+    /// Returns the position at which to continue; `None` at the start of the log.
+    async fn add_stored(
+        self,
+        caller: &Caller,
+        entries: &mut Entries,
+        filter: &EventFilter,
+        mut before: EventId,
+        limit: usize,
+    ) -> Result<Option<EventId>, ServiceError> {
+        for _ in 0..STEPS_MAX {
+            let range = EventRange::Before(before);
+            let page = self
+                .service
+                .node
+                .read()?
+                .events(filter, range, STEP_EVENTS)?;
+            for (id, event) in &page.events {
+                if entries.len() >= limit && entries.would_grow(event) {
+                    return Ok(Some(before));
+                }
+                entries.add(event);
+                before = *id;
+            }
+            if page.is_complete {
+                return Ok(None);
+            }
+            let (EventRange::After(rest) | EventRange::Before(rest)) = page.rest;
+            before = rest;
+            turn(&SEARCHES, caller.source()).await;
+        }
+        Ok(Some(before))
+    }
+
+    /// Returns a view, and the matching events that wait at this server and are not in that view,
+    /// the newest first.
+    fn snapshot(self, filter: &EventFilter) -> Result<(ReadView, Vec<Event>), ServiceError> {
+        let events = self.service.events();
+        loop {
+            let answered = events.buffer_counts().batches;
+            let view = self.service.node.read()?;
+            if view.level()? < FeatureLevel::EVENTS {
+                return Ok((view, events.pending(filter)));
+            }
+            let backlog = events.backlog();
+            // A batch that has left the buffer meanwhile may be newer than the view.
+            if events.buffer_counts().batches != answered {
+                continue;
+            }
+            let mut pending = Vec::new();
+            for batch in &backlog.batches {
+                // A batch is in the log before its proposer learns that.
+                if view.outcome(&batch.request)?.is_none() {
+                    pending.extend_from_slice(&batch.events);
+                }
+            }
+            pending.extend(backlog.waiting);
+            pending.retain(|event| filter.matches(event));
+            pending.reverse();
+            return Ok((view, pending));
+        }
+    }
+
+    /// Names of the servers whose logins this one cannot see. Below the feature level `EVENTS`,
+    /// each server keeps its events to itself.
+    fn missing_servers(self, view: &ReadView) -> Result<Vec<String>, ServiceError> {
+        if view.level()? >= FeatureLevel::EVENTS {
+            return Ok(Vec::new());
+        }
+        let cluster = Arc::clone(&self.service.node.cluster().borrow());
+        let members = cluster.servers.iter();
+        let others = members.filter(|member| member.id != cluster.own_id);
+        Ok(others.map(|member| member.server.name.clone()).collect())
     }
 
     /// Authorizes a client to read the logins, sessions and connected apps of an account.
@@ -235,42 +331,6 @@ impl<'a> Logins<'a> {
         let permission = permissions.check_permission(caller, &view, &principal, action);
         Ok(permission.is_ok().then_some(principal))
     }
-}
-
-/// Merges the identical logins that different servers report. The newest are first.
-fn merge_for(reader: &LoginReader, mut all: Vec<MergedAttempts>) -> Vec<MergedAttempts> {
-    all.sort_by_key(|attempts| Reverse(attempts.last));
-    let mut merged = Vec::new();
-    for mut attempts in all {
-        // Hide the addresses before merging, so that entries which differ only in them become one.
-        if !reader.sees_addresses {
-            attempts.attempt.address = None;
-        }
-        if !attempts.merge_into(&mut merged) {
-            merged.push(attempts);
-        }
-    }
-    merged
-}
-
-/// Converts attempts into an entry for readers, which shows an app by its name if it still exists.
-fn entry(view: &ReadView, attempts: MergedAttempts) -> Result<LoginEntry, ServiceError> {
-    let attempt = attempts.attempt;
-    let app = attempt.app.map(|id| {
-        let name = find_client(view, &id)?.map(|app| to_sso_app(app).registration.name);
-        Ok::<_, ServiceError>(name.unwrap_or_else(|| id.to_string()))
-    });
-
-    Ok(LoginEntry {
-        time: attempts.last,
-        first_time: attempts.first,
-        count: attempts.count,
-        address: attempt.address,
-        way: attempt.way,
-        interface: attempt.interface,
-        app: app.transpose()?,
-        failure: attempt.failure,
-    })
 }
 
 /// Permission to read the logins of one account.

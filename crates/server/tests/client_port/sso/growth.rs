@@ -34,12 +34,11 @@ const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
 /// Shows up to 100 departures, and this test adds departures as it goes.
 const OFFBOARDINGS: &str = "/console/offboardings";
 /// Reads below `/api/v1` that return one object, or one page of a list.
-const JSON_READS: [&str; 15] = [
+const JSON_READS: [&str; 14] = [
     "/users?limit=10",
     "/users/p1",
     "/users/p1/access",
     "/users/p1/changes",
-    "/users/p1/logins",
     "/users/p1/mfa",
     "/users/p1/sessions",
     "/users/p1/tokens",

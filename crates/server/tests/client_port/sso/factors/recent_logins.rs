@@ -1,17 +1,14 @@
-//! Tests of recent logins: their reasons by each interface, the merge of all servers, and the help
-//! desk's view of sessions.
-
-use std::time::Duration;
+//! Tests of recent logins: their reasons by each interface, their replication, and the help desk's
+//! view of sessions.
 
 use quorid_api::proto::{
-    CheckPasswordRequest, CountLoginsRequest, ListLoginsRequest, ListLoginsResponse, LoginHour,
-    logins_client::LoginsClient,
+    CheckPasswordRequest, CountLoginsRequest, ListAllLoginsRequest, ListLoginsRequest,
+    ListLoginsResponse, LoginHour, logins_client::LoginsClient,
 };
 use quorid_directory::{ClearTextPassword, ObjectSelector, PresentedToken, TokenSecret, Username};
 use quorid_factors::TestAuthenticator;
 use quorid_service::{LoginCredentials, ReadConsistency};
 use serde_json::json;
-use tokio::time::timeout;
 use tonic::{Request, transport::Channel};
 
 use super::{
@@ -20,7 +17,7 @@ use super::{
 use crate::{
     ldap::client::LdapTestClient,
     sso::testbed::{ISSUER, SsoTestAppCredentials, SsoTestbed},
-    support::{LDAP_BASE, TestServer, accounts, admin_caller, with_login},
+    support::{LDAP_BASE, TestServer, accounts, admin_caller, wait_until, with_login},
 };
 
 fn request(username: &str) -> ListLoginsRequest {
@@ -39,19 +36,11 @@ async fn list(channel: &Channel, request: Request<ListLoginsRequest>) -> ListLog
         .into_inner()
 }
 
-/// Returns the entries of an account as sorted lines, once only the `missing` servers give no
-/// answer.
-async fn lines_without(testbed: &SsoTestbed, username: &str, missing: &[String]) -> Vec<String> {
-    let complete = async {
-        loop {
-            let listed = list(&testbed.admin, Request::new(request(username))).await;
-            if listed.missing_servers == missing {
-                return listed.logins;
-            }
-        }
-    };
-    let logins = timeout(Duration::from_secs(60), complete).await;
-    let lines = logins.expect("answers").into_iter().map(|login| {
+/// Returns the entries of an account as sorted lines.
+async fn lines(testbed: &SsoTestbed, username: &str) -> Vec<String> {
+    let listed = list(&testbed.admin, Request::new(request(username))).await;
+    assert_eq!(listed.missing_servers, [""; 0]);
+    let lines = listed.logins.into_iter().map(|login| {
         let words = [
             login.interface,
             login.way,
@@ -65,10 +54,6 @@ async fn lines_without(testbed: &SsoTestbed, username: &str, missing: &[String])
     let mut lines: Vec<_> = lines.collect();
     lines.sort();
     lines
-}
-
-async fn lines(testbed: &SsoTestbed, username: &str) -> Vec<String> {
-    lines_without(testbed, username, &[]).await
 }
 
 /// Returns the numbers of successful and failed logins in the last 24 hours.
@@ -187,7 +172,7 @@ async fn refusals_by_apps_and_of_secrets_have_their_reasons() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_logins_of_all_servers_are_merged_and_a_stopped_server_is_named() {
+async fn the_logins_of_all_servers_are_merged_and_outlive_a_server() {
     let mut testbed = SsoTestbed::start_three().await;
     begin_day(&testbed);
     for server in &testbed.servers {
@@ -204,20 +189,71 @@ async fn the_logins_of_all_servers_are_merged_and_a_stopped_server_is_named() {
         .check_password(check)
         .await
         .expect_err("wrong");
-    let failure = "api password wrong_password 1";
-    assert_eq!(lines(&testbed, "ana").await, [failure, "ldap password 6"]);
+    let expected = ["api password wrong_password 1", "ldap password 6"];
+    wait_until("all logins are replicated", async || {
+        lines(&testbed, "ana").await == expected
+    })
+    .await;
 
     let third = testbed.servers.pop().expect("three");
-    let cluster = third.server.cluster().borrow().clone();
-    let name = cluster
-        .member(cluster.own_id)
-        .expect("a member")
-        .server
-        .name
-        .clone();
     third.server.stop().await.expect("stopped");
-    let rest = lines_without(&testbed, "ana", &[name]).await;
-    assert_eq!(rest, [failure, "ldap password 4"]);
+    assert_eq!(lines(&testbed, "ana").await, expected);
+    assert_eq!(totals(&testbed).await, (6, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_counts_once_before_during_and_after_its_replication() {
+    let testbed = SsoTestbed::start().await;
+    begin_day(&testbed);
+    let events = testbed.servers[0].server.service().events();
+    let stored = || events.extent().expect("read").count;
+    for count in 1..=2 {
+        let before = stored();
+        bind(&testbed.servers[0], "ana", "wrong").await;
+        wait_until("the failure is in the log", async || {
+            let is_stored = stored() > before;
+            let expected = format!("ldap password wrong_password {count}");
+            assert_eq!(lines(&testbed, "ana").await, [expected]);
+            assert_eq!(totals(&testbed).await, (0, count));
+            is_stored
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_pages_of_all_logins_have_each_login_once() {
+    let testbed = SsoTestbed::start().await;
+    let names = ["ben", "cleo", "dora"];
+    for name in names {
+        testbed.create_user(name).await;
+        testbed.browser().log_in(LOGIN, name).await;
+    }
+    bind(&testbed.servers[0], "ana", "wrong").await;
+    bind(&testbed.servers[0], "nobody", "wrong").await;
+    let mut client = LoginsClient::new(testbed.admin.clone());
+    for (only_failed, expected) in [
+        (false, vec!["ana", "ben", "cleo", "dora"]),
+        (true, vec!["ana"]),
+    ] {
+        let mut request = ListAllLoginsRequest {
+            only_failed,
+            page_size: 1,
+            page_token: String::new(),
+        };
+        let mut listed = Vec::new();
+        loop {
+            let page = client.list_all_logins(request.clone()).await;
+            let page = page.expect("listed").into_inner();
+            listed.extend(page.logins.into_iter().map(|logins| logins.login_name));
+            if page.next_page_token.is_empty() {
+                break;
+            }
+            request.page_token = page.next_page_token;
+        }
+        listed.sort();
+        assert_eq!(listed, expected);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
