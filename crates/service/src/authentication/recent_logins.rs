@@ -11,8 +11,8 @@ use std::{cmp::Reverse, net::IpAddr, sync::Arc};
 
 pub use quorid_directory::events::{Interface, LoginFailure, LoginWay};
 use quorid_directory::{
-    Action, DirectoryObject, FeatureLevel, ObjectId, ObjectSelector, ObjectView as _, Principal,
-    StateView as _, Time,
+    Action, DirectoryObject, FeatureLevel, ObjectId, ObjectSelector, Principal, StateView as _,
+    Time,
     events::{Event, EventFilter, EventId, EventKind, Outcome},
 };
 use quorid_runtime::turns::{SEARCHES, turn};

@@ -775,7 +775,7 @@ impl Operation {
                 .bytes(cursor.account.as_bytes()),
             Operation::RecordRequest(fingerprint) => hash.tag(58).bytes(fingerprint.as_bytes()),
             // Only servers make these requests, and they never reuse an id.
-            Operation::Events(_) => hash.tag(70),
+            Operation::Events(_) => hash.tag(72),
             Operation::RunDueTask => hash.tag(43),
             // The destination is left out, because a retry may have one only after an upgrade.
             Operation::ControlTarget(control) => {
