@@ -75,13 +75,24 @@ pub(crate) async fn ask(
     headers: &[&str],
     form: &str,
 ) -> Option<SimHttpMessage> {
+    ask_from("192.0.2.7", server, request, headers, form).await
+}
+
+/// Like [`ask`], for a client with this IP address.
+pub(crate) async fn ask_from(
+    address: &str,
+    server: &str,
+    request: &str,
+    headers: &[&str],
+    form: &str,
+) -> Option<SimHttpMessage> {
     let length = form.len();
     let headers: String = headers
         .iter()
         .flat_map(|header| [*header, "\r\n"])
         .collect();
     let message = format!(
-        "{request} HTTP/1.0\r\nHost: id.example.org\r\nX-Forwarded-For: 192.0.2.7\r\nX-Forwarded-Proto: https\r\n\
+        "{request} HTTP/1.0\r\nHost: id.example.org\r\nX-Forwarded-For: {address}\r\nX-Forwarded-Proto: https\r\n\
          Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {length}\r\n{headers}\r\n{form}"
     );
     let exchange = async {

@@ -29,7 +29,7 @@ use crate::{
 pub(crate) const HOST: &str = "judge";
 
 /// Username of the account that is created last in a simulation run. Subscribers to the change
-/// stream stop when they receive it.
+/// stream and the reader of the event log stop when they receive it.
 pub(crate) const LAST_ACCOUNT: &str = "judge";
 
 /// Maximum time from the last fault until the cluster acknowledges a change and all servers have
@@ -130,6 +130,11 @@ impl SimFinalChecker {
         permits
             .context("not all subscribers to the change stream received the last change in time")??
             .forget();
+        if self.all_are_new() {
+            timeout_at(deadline, self.wait_for_event_reader())
+                .await
+                .context("the reader of the event log did not receive the last change in time")?;
+        }
         let mut accounts = Box::pin(client.accounts(Read::Linearizable));
         while let Some(account) = accounts.next().await {
             verdict
@@ -157,6 +162,12 @@ impl SimFinalChecker {
             )?;
         self.copy_back().await;
         Ok(verdict)
+    }
+
+    async fn wait_for_event_reader(&self) {
+        while !self.observer.lock().events.is_complete() {
+            sleep(Duration::from_millis(10)).await;
+        }
     }
 
     /// Lets one server start with an old copy of its disk, and waits until the server has ended.

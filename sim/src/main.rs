@@ -12,6 +12,7 @@ mod certificates;
 mod client_credentials;
 mod clients;
 mod disk;
+mod event_log;
 mod followers;
 mod http;
 mod judge;

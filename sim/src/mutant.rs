@@ -57,6 +57,8 @@ pub(crate) enum SimInjectedBug {
     RoomIgnored,
     ChangeMissing,
     ChangeTwice,
+    CursorSkipsBatch,
+    AppLoginUnrecorded,
     ReadUnsettled,
     ChecksumNotCompared,
     SumNotCompared,
@@ -193,6 +195,8 @@ impl SimInjectedBug {
             Self::RoomIgnored => Some(PlantedBug::RoomIgnored),
             Self::ChangeMissing => Some(PlantedBug::ChangeMissing),
             Self::ChangeTwice => Some(PlantedBug::ChangeTwice),
+            Self::CursorSkipsBatch => Some(PlantedBug::CursorSkipsBatch),
+            Self::AppLoginUnrecorded => Some(PlantedBug::AppLoginUnrecorded),
             Self::SumNotCompared => Some(PlantedBug::SumNotCompared),
             Self::OldCopyAdmitted => Some(PlantedBug::OldCopyAdmitted),
             Self::JointConsensusLeft => Some(PlantedBug::JointConsensusLeft),
@@ -215,8 +219,7 @@ impl SimInjectedBug {
 
     fn of_the_storage(self) -> Option<PlantedStorageBug> {
         match self {
-            // With this bug, a snapshot lacks its last non-empty table, which has the outcomes of
-            // requests.
+            // With this bug, a snapshot lacks its last non-empty table.
             Self::SnapshotForgetsRequests => Some(PlantedStorageBug::SnapshotForgetsATable),
             Self::SnapshotSwapNotSynced => Some(PlantedStorageBug::SnapshotSwapNotSynced),
             Self::ReadUnsettled => Some(PlantedStorageBug::ReadUnsettled),
@@ -258,6 +261,8 @@ impl SimInjectedBug {
             | Self::RoomIgnored
             | Self::ChangeMissing
             | Self::ChangeTwice
+            | Self::CursorSkipsBatch
+            | Self::AppLoginUnrecorded
             | Self::SumNotCompared
             | Self::JointConsensusLeft
             | Self::RemovedServerContinues

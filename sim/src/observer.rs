@@ -13,7 +13,7 @@ use quorid_history::{
 use quorid_state::MembershipServerIds;
 use quorid_storage::{LogPayload, RaftLogPosition, StoredRaftVote};
 
-use crate::{seams::true_time_ms, trace::note};
+use crate::{event_log, seams::true_time_ms, trace::note};
 
 /// Collects the events of a simulation run. Clones share the same data.
 #[derive(Clone, Default)]
@@ -48,6 +48,7 @@ pub(crate) struct RecordedSimulationEvents {
     pub(crate) operations: Vec<RecordedClientOperation>,
     /// Changes that each subscriber of the change stream received, once it has finished.
     pub(crate) followed: Vec<ChangesReceivedBySubscriber>,
+    pub(crate) events: event_log::Evidence,
     /// For each server, the index up to which its Raft log was compared with the committed entries.
     compared: BTreeMap<String, u64>,
     pub(crate) old_copy: SimDiskRollbackFaultPhase,

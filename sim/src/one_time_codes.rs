@@ -91,7 +91,7 @@ impl SimAuthenticatorUsers {
     /// set up.
     pub(crate) async fn run(mut self) {
         let mut users = 0;
-        while self.has_time_to_enrol() {
+        while has_time_to_enrol(&self.settings) {
             users += 1;
             let user = format!("totp{users}");
             if self.enrol_and_log_in(&user).await.is_none() {
@@ -99,10 +99,6 @@ impl SimAuthenticatorUsers {
                 sleep(RETRY_PAUSE).await;
             }
         }
-    }
-
-    fn has_time_to_enrol(&self) -> bool {
-        elapsed_ms() + NO_ENROLMENT_MS < self.settings.faults_end_ms()
     }
 
     /// Simulates one user from the creation of the account to the last code. Returns `None` if
@@ -169,7 +165,7 @@ impl SimAuthenticatorUsers {
         parse: impl Fn(&SimHttpMessage) -> Option<T>,
     ) -> Option<T> {
         for _ in 0..ATTEMPTS {
-            if !self.has_time_to_enrol() {
+            if !has_time_to_enrol(&self.settings) {
                 break;
             }
             let server = *self.chance.choose(self.settings.servers);
@@ -239,6 +235,11 @@ impl SimAuthenticatorUsers {
         let [a, b] = self.settings.two_servers(&mut self.chance);
         join(send_code(a, form), send_code(b, form)).await.into()
     }
+}
+
+/// Whether an account may still be created or changed.
+pub(crate) fn has_time_to_enrol(settings: &SimulationSettings) -> bool {
+    elapsed_ms() + NO_ENROLMENT_MS < settings.faults_end_ms()
 }
 
 async fn send_code(server: &str, form: &str) -> SimCodeAnswer {

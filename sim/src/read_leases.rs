@@ -152,15 +152,12 @@ impl Workload {
             let user = self.create_user(&format!("visitor{round}")).await;
             for _ in 0..LOGINS {
                 sleep(4 * PAUSE).await;
-                if let Some((request, cookie)) =
-                    begin_session(&user, || *chance.choose(servers)).await
-                {
-                    join_all(
-                        servers
-                            .iter()
-                            .map(|server| self.check_session(server, &request, &cookie)),
-                    )
-                    .await;
+                let begun = begin_session(&user, &self.observer, || *chance.choose(servers));
+                if let Some(session) = begun.await {
+                    let checks = servers
+                        .iter()
+                        .map(|server| self.check_session(server, &session.resume, &session.cookie));
+                    join_all(checks).await;
                 }
             }
         }

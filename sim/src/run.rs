@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::anyhow;
-use futures_util::future::join5;
+use futures_util::future::{join, join5};
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport, witness};
 use tokio::{
     sync::Semaphore,
@@ -22,6 +22,7 @@ use crate::{
     client_credentials::MachineWorkload,
     clients::{SimClientTargetServers, probe, worker},
     disk::SimDiskDataLossCounts,
+    event_log,
     followers::follower,
     judge::{self, SimFinalCheckReport, SimFinalChecker},
     machine::SimMachine,
@@ -71,6 +72,7 @@ pub(crate) fn run(
     run.add_clients(&mut sim);
     run.add_prober(&mut sim);
     run.add_followers(&mut sim);
+    run.add_event_reader(&mut sim);
     run.add_app(&mut sim);
     let judged = run.add_judge(&mut sim);
     run.steps(&mut sim, &judged);
@@ -205,8 +207,19 @@ impl SimulationRun {
         }
     }
 
+    fn add_event_reader(&self, sim: &mut Sim<'_>) {
+        let settings = self.settings.clone();
+        let observer = self.observer.clone();
+        sim.client(event_log::HOST, async move {
+            tokio::time::sleep(Duration::from_millis(CLIENTS_MS)).await;
+            event_log::follow(&settings, &observer).await?;
+            Ok(())
+        });
+    }
+
     /// Adds an app that uses single sign-on, the users who log in to it, those who log in with
-    /// one-time codes, a machine that gets tokens, and an app that gets deliveries.
+    /// one-time codes or a wrong password, a machine that gets tokens, and an app that gets
+    /// deliveries.
     fn add_app(&self, sim: &mut Sim<'_>) {
         let (seed, observer) = (self.settings.seed, self.observer.clone());
         sim.host(APP_HOST, move || receive_notices(seed, observer.clone()));
@@ -240,8 +253,12 @@ impl SimulationRun {
             let admin = provisioning::Admin {
                 client: users.admin(),
                 app,
-                observer,
+                observer: observer.clone(),
             };
+            let typos = timeout_at(
+                until,
+                event_log::mistype(&settings, &observer, users.admin()),
+            );
             let deliveries = async {
                 if settings.has_deliveries() {
                     let _cancelled = timeout_at(until, admin.run(&settings)).await;
@@ -249,7 +266,7 @@ impl SimulationRun {
             };
             let (logins, machine) = (users.run(there_is_time), machine.run(there_is_time));
             let ((), (), (), _cancelled, _) =
-                join5(logins, machine, deliveries, with_codes, leases).await;
+                join5(logins, machine, deliveries, with_codes, join(leases, typos)).await;
             done.add_permits(1);
             Ok(())
         });
@@ -368,6 +385,12 @@ impl SimulationRun {
         report.violations.extend(forgotten.map(|session| {
             format!("the servers forgot to tell the app that session {session} has ended")
         }));
+        // The model of the event log cannot replay a log that breaks the directory's rules.
+        if report.violations.is_empty()
+            && let Err(error) = seen.events.check(&seen.committed, &mut report)
+        {
+            report.violations.push(format!("{error:#}"));
+        }
         report
     }
 }

@@ -11,14 +11,15 @@ use quorid_api::{
     AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, Error, NewAccount, Reason,
     SettingChange, TokenName, UpdateAccount,
 };
-use quorid_directory::DirectorySetting;
-use quorid_history::chance::SeededRandomGenerator;
+use quorid_directory::{DirectorySetting, Revision, events::EventKind};
+use quorid_history::{TestClientEnvironment as _, chance::SeededRandomGenerator};
 use serde_json::Value as Json;
 use tokio::time::{sleep, timeout};
 use turmoil::net::TcpListener;
 
 use crate::{
     clients::connect,
+    event_log::Login,
     http,
     observer::SimulationRunRecorder,
     settings::{APP_HOST, BROWSER_HOST, SimulationSettings},
@@ -67,6 +68,15 @@ enum SimAccessRevocationTiming {
 struct SimOauthAppTokens {
     access: String,
     refresh: String,
+}
+
+/// A browser session that has just begun.
+pub(crate) struct Session {
+    id: String,
+    /// The request that leads on to the app.
+    pub(crate) resume: String,
+    /// The header with the session's cookie.
+    pub(crate) cookie: String,
 }
 
 /// Simulated users of single sign-on: the users, the app that they log in to, and the admin who
@@ -174,7 +184,7 @@ impl SimSsoWorkload {
         let user = *self.chance.choose(&USERS);
         let admin = self.admin.clone();
         let enable = async || edit(&admin, user, AttributeEdit::clear("disabled")).await;
-        let Some(code) = self.log_in(user).await else {
+        let Some((session, code)) = self.log_in(user).await else {
             // The login may have failed because an earlier, timed-out request to disable the user
             // took effect late. So the user is enabled again.
             until_done("enabled", &enable, there_is_time).await;
@@ -192,6 +202,7 @@ impl SimSsoWorkload {
             REDIRECT_URI[1]
         );
         let [a, b] = self.settings.two_servers(&mut self.chance);
+        let after = Revision(self.observer.highest_committed());
         let redeem = join(tokens(a, &redemption), tokens(b, &redemption));
         let end_access = async || {
             if disables {
@@ -217,6 +228,13 @@ impl SimSsoWorkload {
                 (received, ended.await)
             }
         };
+        if first.is_some() || second.is_some() {
+            self.observer.lock().events.add_login(Login {
+                kind: EventKind::AppLogin,
+                session,
+                after,
+            });
+        }
         if let (Some(first), Some(second)) = (&first, &second) {
             self.observer.count(REDEEMED_TWICE);
             if first.refresh != second.refresh {
@@ -240,12 +258,13 @@ impl SimSsoWorkload {
     }
 
     /// Logs a user in to the app like a browser, with a random server for each request. Returns
-    /// the authorization code.
-    async fn log_in(&mut self, user: &str) -> Option<String> {
-        let (resumed, cookie) = begin_session(user, || self.server()).await?;
-        let response = http::ask(self.server(), &resumed, &[&cookie], "").await?;
+    /// the id of the session, and the authorization code.
+    async fn log_in(&mut self, user: &str) -> Option<(String, String)> {
+        let observer = self.observer.clone();
+        let session = begin_session(user, &observer, || self.server()).await?;
+        let response = http::ask(self.server(), &session.resume, &[&session.cookie], "").await?;
         let (_, code) = response.header("location")?.split_once("?code=")?;
-        code.split('&').next().map(str::to_owned)
+        Some((session.id, code.split('&').next()?.to_owned()))
     }
 
     /// Sends the app's refresh token to two servers at the same moment. Both must return the same
@@ -304,12 +323,12 @@ impl SimSsoWorkload {
     }
 }
 
-/// Logs a user in at the login page. Returns the request that leads on to the app, and the header
-/// with her cookie.
+/// Logs a user in at the login page.
 pub(crate) async fn begin_session(
     user: &str,
+    observer: &SimulationRunRecorder,
     mut server: impl FnMut() -> &'static str,
-) -> Option<(String, String)> {
+) -> Option<Session> {
     let opened = format!(
         "GET /oauth2/authorize?client_id={APP_HOST}&response_type=code&scope=openid%20profile&redirect_uri={}\
          &code_challenge={CHALLENGE}&code_challenge_method=S256",
@@ -319,11 +338,22 @@ pub(crate) async fn begin_session(
     let (_, request) = login.header("location")?.split_once("/login?request=")?;
     let form = format!("request={request}&name={user}&password={PASSWORD}");
     let from_page = ["Sec-Fetch-Site: same-origin"];
+    let after = Revision(observer.highest_committed());
     let session = http::ask(server(), "POST /login", &from_page, &form).await?;
     let cookie = session.header("set-cookie")?.split(';').next()?;
-    let cookie = format!("Cookie: {cookie}");
-    let resumed = format!("GET /oauth2/resume?request={request}");
-    Some((resumed, cookie))
+    // The cookie has a token, which begins with its id.
+    let (_, token) = cookie.split_once("=quorid_")?;
+    let (id, _) = token.split_once('_')?;
+    observer.lock().events.add_login(Login {
+        kind: EventKind::Login,
+        session: id.to_owned(),
+        after,
+    });
+    Some(Session {
+        id: id.to_owned(),
+        resume: format!("GET /oauth2/resume?request={request}"),
+        cookie: format!("Cookie: {cookie}"),
+    })
 }
 
 fn renewal(tokens: &SimOauthAppTokens) -> String {

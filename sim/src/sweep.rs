@@ -20,7 +20,7 @@ use clap::ValueEnum as _;
 use quorid_history::report::{TestRunReport, shortened};
 
 use crate::{
-    backups, client_credentials, member_changes,
+    backups, client_credentials, event_log, member_changes,
     mutant::{OF_BACKUPS, SimInjectedBug},
     one_time_codes,
     plan::KINDS,
@@ -297,6 +297,7 @@ pub(crate) fn sweep(
         let of_logins = sso::FIGURES.into_iter().chain(one_time_codes::FIGURES);
         let of_logins = of_logins
             .chain(client_credentials::FIGURES)
+            .chain(event_log::FIGURES)
             .chain(read_leases::FIGURES)
             .chain(provisioning::FIGURES);
         for figure in of_logins.chain([member_changes::FIGURE, LARGE_GROUPS_DELETED]) {

@@ -9,6 +9,7 @@ use quorid_directory::{
     NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, ReadAccess,
     RequestId, Revision, Role, Schema, SchemaAttribute, SettingChange, StoredHash, Time, TokenId,
     TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, Username, WriteAccess,
+    events::{Event, EventKind, Step},
 };
 use quorid_history::chance::SeededRandomGenerator;
 use quorid_state::encode_command;
@@ -100,6 +101,7 @@ impl RandomRaftLogEntryGenerator {
                 Principal::Unauthenticated,
                 assertions::next(time, &mut self.chance),
             ),
+            60..63 if !self.made.is_empty() => (admin, Operation::Events(self.event_step(time))),
             _ => (admin, self.operation()),
         };
         let command = Command {
@@ -111,6 +113,18 @@ impl RandomRaftLogEntryGenerator {
         };
         self.made.push(command.clone());
         command
+    }
+
+    fn event_step(&mut self, time: Time) -> Step {
+        if self.chance.percent(30) {
+            return Step::Tidy { expires: true };
+        }
+        let event = Event {
+            account: Some(self.made_lately()),
+            ..Event::new(EventKind::Login, time)
+        };
+        // Two large batches are enough to be packed into a block.
+        Step::Record(vec![event; *self.chance.choose(&[1, 3, 600])])
     }
 
     fn token(&mut self) -> NewTokenSpec {
@@ -298,6 +312,8 @@ impl RandomRaftLogEntryGenerator {
             | DirectorySetting::DormantLimit
             | DirectorySetting::ReadLease
             | DirectorySetting::LogArchive
+            | DirectorySetting::Events
+            | DirectorySetting::EventsBytes
             | DirectorySetting::RolesNeedSecondFactor
             | DirectorySetting::RolesNeedFreshLogin => {
                 let value = self

@@ -1,23 +1,32 @@
 //! Models of the Raft log and of the state, from which a test knows the expected content of the
 //! storage.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::RangeInclusive,
+};
 
 use quorid_directory::{
     CommandReply, DirectoryObject, MemoryState, ObjectView as _, Operation, Revision,
     StateView as _,
+    events::{EventFilter, EventId},
 };
-use quorid_state::{DirectoryStore, decode_command};
+use quorid_state::{DirectoryStore, EventRange, ReadView, decode_command};
 use quorid_storage::{Fault, LogPayload, RaftLogPosition, RaftLogSummary};
 
 use super::{app_logins, assertions, second_factors, staged_changes};
-use crate::disk::{SimRaftLogContent, SimRaftLogWrite};
+use crate::{
+    disk::{SimRaftLogContent, SimRaftLogWrite},
+    event_log::ExpectedLog,
+};
 
 /// Number of the snapshot table that stores the last applied position, the cluster membership, the
 /// clock and the lowest valid request time.
 const SINGLE_VALUES: u32 = 1;
 /// Number of an index that accounts enter one by one. `difference` compares what is read from it.
 const TOKENS_BY_APP: u32 = 40;
+/// Numbers of the tables of the event log, whose rows each have many events.
+const EVENT_LOG: RangeInclusive<u32> = 50..=53;
 
 /// Model of a Raft log, with the acknowledged content and the later writes.
 #[derive(Default)]
@@ -103,6 +112,7 @@ fn holds(
 pub(super) struct ExpectedDirectoryState {
     pub(super) applied: Option<RaftLogPosition>,
     directory: MemoryState,
+    events: ExpectedLog,
     membership: Vec<u8>,
     /// Number of commands of the counted kinds, by the name of their counter in the report.
     pub(super) counted_commands: BTreeMap<&'static str, u64>,
@@ -137,7 +147,9 @@ impl ExpectedDirectoryState {
             LogPayload::Command(bytes) => {
                 let command = decode_command(bytes)?;
                 let assertions_before = self.directory.assertions().count();
-                let reply = self.directory.execute(Revision(at.index), &command);
+                let reply =
+                    self.events
+                        .execute(&mut self.directory, Revision(at.index), command.clone());
                 let is_retry = reply.outcome.revision.0 != at.index;
                 let is_accepted = reply.outcome.result.is_ok();
                 let figure = if let Operation::UseAssertion(assertion) = &command.operation {
@@ -175,10 +187,16 @@ impl ExpectedDirectoryState {
         if let Some(what) = difference.map_err(|fault| fault.to_string())? {
             return differs(what);
         }
+        if let Err(error) = self.compare_events(&view) {
+            return differs(&error.to_string());
+        }
         let mut reader = store.snapshot().map_err(|fault| fault.to_string())?;
         let mut rows = 0;
         while let Some(chunk) = reader.next_chunk().map_err(|fault| fault.to_string())? {
-            if chunk.table != SINGLE_VALUES && chunk.table != TOKENS_BY_APP {
+            if chunk.table != SINGLE_VALUES
+                && chunk.table != TOKENS_BY_APP
+                && !EVENT_LOG.contains(&chunk.table)
+            {
                 rows += chunk.keys.len();
             }
         }
@@ -217,6 +235,19 @@ impl ExpectedDirectoryState {
             Ok(())
         } else {
             differs("the state has more rows than it should have")
+        }
+    }
+
+    fn compare_events(&self, view: &ReadView) -> anyhow::Result<()> {
+        let mut ids = Vec::new();
+        let mut range = EventRange::After(EventId::default());
+        loop {
+            let page = view.events(&EventFilter::default(), range, usize::MAX)?;
+            ids.extend(page.events.iter().map(|(id, _)| *id));
+            range = page.rest;
+            if page.is_complete {
+                return self.events.check(&ids, EventId::MAX, Revision(u64::MAX));
+            }
         }
     }
 }

@@ -67,6 +67,11 @@ pub enum PlantedBug {
     ChangeMissing,
     /// Deliberate bug: a client that resumes the stream of changes gets the last change again.
     ChangeTwice,
+    /// Deliberate bug: the cursor of the event feed skips the rest of the command in which a page
+    /// has ended.
+    CursorSkipsBatch,
+    /// Deliberate bug: a login to an app has no event.
+    AppLoginUnrecorded,
     /// Deliberate bug: no leader completes a change of voters that was interrupted after its first
     /// log entry.
     JointConsensusLeft,

@@ -3,8 +3,8 @@
 use super::{Event, EventKind, Interface, LoginWay};
 use crate::{
     AccountToken, ChangeAuthor, Command, Decision, DirectoryWideChange, HistoryRecord,
-    ObjectChangeKind, ObjectId, Operation, Principal, StateChangeEvent, Time, TokenId,
-    TokenPurpose, providers,
+    ObjectChangeKind, ObjectId, Operation, PlantedBug, Principal, StateChangeEvent, Time, TokenId,
+    TokenPurpose, is_planted, providers,
 };
 
 /// Action of the event for a purge.
@@ -57,6 +57,7 @@ impl LogUpdate {
                 update.purged = purge.map(|record| record.id);
             } else if let StateChangeEvent::TokenStored(token) = stored
                 && login_id == Some(token.id)
+                && !(is_planted(PlantedBug::AppLoginUnrecorded) && token.grant.is_some())
             {
                 update.events.push(Event {
                     address: command.client.ip(),

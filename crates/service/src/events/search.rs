@@ -7,10 +7,10 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use quorid_directory::{
-    FeatureLevel, ObjectId, ObjectSelector, Principal, Rejection, Role, Time,
+    FeatureLevel, ObjectId, ObjectSelector, PlantedBug, Principal, Rejection, Role, Time,
     cli_client::find_client,
     events::{Event, EventFilter, EventId, EventKind, Outcome},
-    last_record_of_deleted,
+    is_planted, last_record_of_deleted,
 };
 use quorid_runtime::{
     access::AccessDenied,
@@ -145,6 +145,9 @@ impl Events<'_> {
             let caller = caller.clone().after_request();
             let permit = self.authorize(&caller, query).await?;
             page = self.read_after(&caller, &permit, after, limit).await?;
+        }
+        if is_planted(PlantedBug::CursorSkipsBatch) {
+            page.cursor = EventId::end_of(page.cursor.revision);
         }
         AtRevision::read_from(&service.node.read()?, page)
     }

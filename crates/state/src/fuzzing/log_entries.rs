@@ -9,6 +9,7 @@ use quorid_directory::{
     AttributeEdit, AttributeValue, ClientAddress, Command, CommandReply, CommonName, EditAction,
     FeatureLevel, FullName, HashChange, MemoryState, ObjectId, ObjectKind, ObjectSelector,
     Operation, Principal, RequestId, Revision, Schema, StoredHash, Time, Username,
+    events::{Event, EventKind, Step},
 };
 use quorid_storage::{
     Fault, RaftLogPosition, StateStoreOptions,
@@ -137,6 +138,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
         expected_version: None,
     };
     let by_name = |text| ObjectSelector::Username(name(text));
+    let login = Event {
+        account: Some(id(3)),
+        ..Event::new(EventKind::Login, Time(BEGINNING_MS))
+    };
     let operations = [
         create(1, "ana", true),
         create(2, "ANA", false),
@@ -161,6 +166,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
         ),
         delete(by_name("νίκος")),
         delete(by_name("ben")),
+        Operation::Events(Step::Record(vec![login])),
+        Operation::Purge {
+            target: by_name("ben"),
+        },
+        Operation::Events(Step::Tidy { expires: true }),
     ];
     let commands: Vec<Command> = (1..)
         .zip(operations)

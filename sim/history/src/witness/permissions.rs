@@ -111,6 +111,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::EndStaleLogins { .. }
             | Asks::NoteSweep(_)
             | Asks::RecordRequest(_)
+            | Asks::Events(_)
             | Asks::UseAssertion(_)
             | Asks::IssueAdminToken(_)
             | Asks::ConfigureSso(_)
