@@ -158,6 +158,7 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
     upgrade.check_author_of_end().await;
     upgrade.create_group_with_member("below").await;
     upgrade.raise_level().await;
+    upgrade.users.check_old_login(&new_cli).await;
     upgrade.create_group_with_member("above").await;
     upgrade.work_and_verify().await;
     // Logins of the old feature level end by the rules of the new one.

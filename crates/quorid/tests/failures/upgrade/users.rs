@@ -177,6 +177,31 @@ impl Users {
         }
     }
 
+    /// Checks that the event log takes over a login from before the upgrade. That is the only login
+    /// of the first user, until the last check takes her second factor.
+    pub(super) async fn check_old_login(&self, new_cli: &AdminCliTestRunner) {
+        let (name, _) = self.unused.first().expect("an unused factor");
+        let search = ["events", name, "--type=login", "--outcome=success"];
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let output = new_cli.output(&search).await;
+            assert!(output.status.success(), "{output:?}");
+            let printed = String::from_utf8_lossy(&output.stdout);
+            let counts: Vec<Value> = printed
+                .lines()
+                .map(|line| serde_json::from_str::<Value>(line).expect("JSON"))
+                .filter(|event| event["method"] == "password")
+                .map(|event| event["count"].clone())
+                .collect();
+            if !counts.is_empty() {
+                assert_eq!(counts, [json!(1)], "{printed}");
+                return;
+            }
+            assert!(Instant::now() < deadline, "the login of {name} is missing");
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+
     /// Deletes the users and the apps.
     pub(super) async fn remove(self) {
         for name in &self.names {
