@@ -162,7 +162,9 @@ class Reader:
 
     def mails(self, host):
         files = Path(self.lab.home, f"mail-{host}/new").iterdir()
-        return [email.message_from_bytes(file.read_bytes(), policy=email.policy.default) for file in files]
+        # Notifications for admins arrive at any time.
+        texts = [text for file in files if b"because you are an admin" not in (text := file.read_bytes())]
+        return [email.message_from_bytes(text, policy=email.policy.default) for text in texts]
 
     def browser(self, whose):
         self.browsers[whose] = CountingBrowser(self.chromium, whose, self.pictures)

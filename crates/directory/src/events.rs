@@ -153,7 +153,10 @@ impl Event {
             return true;
         }
         self.anonymize();
-        matches!(self.kind, EventKind::Change | EventKind::AdminAction)
+        matches!(
+            self.kind,
+            EventKind::Change | EventKind::AdminAction | EventKind::AdminAdded
+        )
     }
 
     /// Whether the event is about its target. A token is about its subject, not about its API.

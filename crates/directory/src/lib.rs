@@ -16,6 +16,7 @@ pub mod events;
 mod groups;
 mod history;
 mod model;
+pub mod notifications;
 mod permissions;
 pub mod providers;
 pub mod provisioning;
@@ -156,7 +157,8 @@ pub use model::{
     value::{AttributeValue, is_true},
 };
 pub use permissions::{
-    Action, PasswordAction, Role, authorize, check_write_scope, is_held_by_stranger, is_privileged,
+    Action, PasswordAction, Role, authorize, check_write_scope, groups_with_role,
+    is_held_by_stranger, is_privileged,
     privacy::{UnknownAttributeCategory, VisibleAttributes},
     roles_in_use, roles_of,
 };

@@ -287,7 +287,7 @@ pub(crate) fn has_role<O: ObjectView>(objects: &O, account: &ObjectId) -> Result
 }
 
 /// The groups that grant this role themselves.
-fn groups_with_role<O: ObjectView>(objects: &O, role: Role) -> Result<Vec<ObjectId>, O::Error> {
+pub fn groups_with_role<O: ObjectView>(objects: &O, role: Role) -> Result<Vec<ObjectId>, O::Error> {
     objects.indexed(&SearchKey::for_text(ROLE, role.as_str()))
 }
 

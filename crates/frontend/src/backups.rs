@@ -22,6 +22,8 @@ const ARCHIVE_LAG_MAX_MS: u64 = 5 * 60_000;
 /// What [`Frontend::backup_gap`] returns in a restore drill: a test restore that is cut off from
 /// external systems.
 pub const DRILL: &str = "this is a restore drill, which makes no scheduled backups";
+/// What [`Frontend::backup_gap`] returns if all scheduled backups are overdue.
+pub(crate) const NO_RECENT_BACKUP: &str = "there is no recent backup";
 
 /// A place for scheduled backups. A server has at most one of each kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
@@ -147,7 +149,7 @@ fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
     if places.is_empty() {
         Some("no server makes scheduled backups")
     } else if recent.is_empty() {
-        Some("there is no recent backup")
+        Some(NO_RECENT_BACKUP)
     } else if complete.is_empty() {
         Some(
             "the backups are not encrypted, so they do not include the keys for single sign-on and authenticator apps",

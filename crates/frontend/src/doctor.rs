@@ -12,12 +12,16 @@ use quorid_api::{Endpoint, proto};
 use quorid_directory::{ObjectKind, SearchFilter};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::OidcIssuerUrl;
-use quorid_service::{Caller, ReadConsistency, ServiceError, SsoAvailability};
+use quorid_service::{Caller, ServiceError, SsoAvailability};
 use tokio::time::timeout;
 
 pub use self::findings::{Check, Status, Topic};
-use self::findings::{Facts, Server};
-use crate::{Frontend, backups, servers::ClusterMemberStatusReport};
+use self::findings::{EventLog, Facts, Server, Target};
+pub(crate) use self::findings::{Trouble, lost_server};
+use crate::{
+    Frontend, backups,
+    servers::{ClusterMemberStatusReport, STATUS_AGE_MAX},
+};
 
 /// Time limit for a DNS lookup, and for a request to a server's public port.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -30,8 +34,17 @@ impl Frontend {
         caller: &Caller,
         age_max: Duration,
     ) -> Result<Vec<Check>, ServiceError> {
+        self.service.certificates().authorize_checks(caller).await?;
+        Ok(findings::judge(&self.facts(age_max).await?))
+    }
+
+    /// Runs the checks for this server's own use, and returns what admins are notified of.
+    pub(crate) async fn find_trouble(&self) -> Result<Trouble, ServiceError> {
+        Ok(Trouble::find(&self.facts(STATUS_AGE_MAX).await?))
+    }
+
+    async fn facts(&self, age_max: Duration) -> Result<Facts, ServiceError> {
         let certificates = self.service.certificates();
-        certificates.authorize_checks(caller).await?;
         let cluster_report = self.all_servers_within(age_max).await?;
         let site_report = cluster_report.site();
         let issuer = self.issuer();
@@ -58,11 +71,7 @@ impl Frontend {
             dns = self.resolve(url.host()).await;
         }
 
-        let reader = self
-            .service
-            .objects()
-            .reader(caller, ReadConsistency::Stale)
-            .await?;
+        let reader = certificates.reader().await?;
         // Two users and one app are enough for the setup checks.
         let users = reader
             .all(SearchFilter::Kinds(ObjectKind::USERS), 2)
@@ -87,7 +96,8 @@ impl Frontend {
         let backup_keys = self.backup_recipients(&site_report)?;
         let site = self.service.sso().site()?;
         let now = self.clock.now();
-        Ok(findings::judge(&Facts {
+        let targets = self.service.deliveries().statuses()?.into_iter();
+        Ok(Facts {
             now,
             has_leader: cluster_report.cluster.leader.is_some(),
             lacks_secret: matches!(
@@ -117,11 +127,6 @@ impl Frontend {
                 let problem = backups::archive_problem(place, now)?;
                 Some(format!("{} at {}: {problem}", place.location, place.server))
             }),
-            backup_error: site_report
-                .places
-                .iter()
-                .find(|place| !place.error.is_empty())
-                .cloned(),
             has_site_email: site.is_some_and(|site| site.mail.is_some()),
             has_admin_email: has_admin_email || has_acme_contact,
             has_name: issuer.is_some_and(|issuer| !issuer.appearance.name.is_empty()),
@@ -131,7 +136,27 @@ impl Frontend {
             sources: self.service.sources().stored()?,
             upgrade: self.service.upgrade_effects()?,
             admins_without_recovery,
-        }))
+            backup_places: site_report.places.clone(),
+            targets: targets
+                .map(|status| Target {
+                    app: status.app,
+                    state: status.state,
+                })
+                .collect(),
+            event_log: self.event_log()?,
+        })
+    }
+
+    fn event_log(&self) -> Result<Option<EventLog>, ServiceError> {
+        let events = self.service.events();
+        let Some((age_max_ms, bytes_max)) = events.limits()? else {
+            return Ok(None);
+        };
+        Ok(Some(EventLog::new(
+            &events.extent()?,
+            age_max_ms,
+            bytes_max,
+        )))
     }
 
     /// Collects the facts about one server, and requests the public URL at its host.
@@ -193,7 +218,7 @@ fn is_loopback(address: &str) -> bool {
 impl From<Check> for proto::Check {
     fn from(check: Check) -> Self {
         Self {
-            id: <&str>::from(check.topic).to_owned(),
+            id: check.topic.id().to_owned(),
             title: check.topic.title().to_owned(),
             status: <&str>::from(check.status).to_owned(),
             summary: check.summary,

@@ -15,6 +15,7 @@ pub mod http_status;
 pub mod links;
 pub mod methods;
 pub mod metrics;
+pub mod notifications;
 pub mod route_table;
 pub mod servers;
 pub mod transfers;

@@ -125,7 +125,8 @@ impl EmailError {
 
     /// Whether the password, the token or the client's secret was refused. Further attempts can
     /// lock the mailbox.
-    fn is_login_refused(&self) -> bool {
+    #[must_use]
+    pub fn is_login_refused(&self) -> bool {
         matches!(
             self,
             Self::Server {

@@ -17,6 +17,7 @@ mod events;
 mod groups;
 mod history;
 mod model;
+pub mod notifications;
 mod permissions;
 pub mod providers;
 pub mod provisioning;

@@ -13,6 +13,7 @@ use quorid_directory::{
 use quorid_node::IfNotLeader;
 use zeroize::Zeroizing;
 
+pub(crate) use self::expiring::server_caller;
 use crate::{
     AtRevision, Caller, DirectoryService, Issuer, ServiceError, SsoAvailability, SsoUpdateError,
 };

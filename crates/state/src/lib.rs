@@ -18,6 +18,7 @@ mod field;
 mod groups;
 mod history;
 mod model;
+mod notifications;
 mod providers;
 mod provisioning;
 mod scan;
@@ -125,6 +126,7 @@ const TABLES: StateTableDefinitions = &[
     &events::BLOCKS,
     &events::index::TABLE,
     &events::PURGED.raw,
+    &notifications::TABLE,
 ];
 
 /// Memory limit of the search index, as a multiple of the cache size. The default fits a million

@@ -356,6 +356,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
         revoked_until(holder: &HolderName) -> Option<Time>;
         sso_configuration() -> Option<SsoConfiguration>;
         certificates() -> crate::Certificates;
+        notifications() -> crate::notifications::State;
         source(name: &str) -> Option<crate::SyncSource>;
         sources() -> Vec<crate::SyncSource>;
         backchannel_logout(session: &TokenId, app: &ObjectId) -> Option<BackchannelLogout>;

@@ -342,6 +342,8 @@ pub enum StateChangeEvent {
     SsoConfigured(Box<SsoConfiguration>),
     /// Replaces the cluster's certificates.
     CertificatesStored(Box<crate::Certificates>),
+    /// Replaces the state of notifications.
+    NotificationsStored(Box<crate::notifications::State>),
     /// Stores or removes a source of users.
     SourceSet {
         /// Name of the source.

@@ -61,6 +61,7 @@ fn may_be_login(operation: &Operation) -> bool {
             | Operation::NoteLogin { .. }
             | Operation::NoteSweep(_)
             | Operation::Events(_)
+            | Operation::Notify(_)
             | Operation::ForgetBackchannelLogouts(_)
             | Operation::ReportDeliveries(_)
     )
@@ -99,6 +100,7 @@ fn revokes_nothing<V: StateView>(
         | StateChangeEvent::BackchannelLogoutStored(_)
         | StateChangeEvent::BackchannelLogoutRemoved { .. }
         | StateChangeEvent::SweepCursorStored(_)
+        | StateChangeEvent::NotificationsStored(_)
         | StateChangeEvent::TargetStored(_)
         | StateChangeEvent::CopySet { .. }
         | StateChangeEvent::ChangeForgotten { .. }

@@ -105,6 +105,7 @@ pub struct MemoryState {
     revoked: BTreeMap<HolderName, Time>,
     sso: Option<SsoConfiguration>,
     certificates: crate::Certificates,
+    notifications: crate::notifications::State,
     sources: BTreeMap<String, crate::SyncSource>,
     invitations: BTreeMap<ObjectId, AccountInvitation>,
     login_epoch: Revision,
@@ -314,6 +315,7 @@ impl MemoryState {
             }
             StateChangeEvent::SsoConfigured(sso) => self.sso = Some((**sso).clone()),
             StateChangeEvent::CertificatesStored(all) => self.certificates = (**all).clone(),
+            StateChangeEvent::NotificationsStored(state) => self.notifications = (**state).clone(),
             StateChangeEvent::SourceSet { name, source } => {
                 set_or_remove(&mut self.sources, name.clone(), source.as_deref().cloned())
             }
@@ -859,6 +861,10 @@ impl StateView for MemoryState {
 
     fn certificates(&self) -> Result<crate::Certificates, Infallible> {
         Ok(self.certificates.clone())
+    }
+
+    fn notifications(&self) -> Result<crate::notifications::State, Infallible> {
+        Ok(self.notifications.clone())
     }
 
     fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Infallible> {

@@ -284,6 +284,9 @@ pub trait StateView: DirectoryHistoryReader {
     /// The cluster's certificates.
     fn certificates(&self) -> Result<crate::Certificates, Self::Error>;
 
+    /// What admins have been notified of.
+    fn notifications(&self) -> Result<crate::notifications::State, Self::Error>;
+
     /// The back-channel logout that is stored for this session and this app.
     fn backchannel_logout(
         &self,

@@ -63,6 +63,11 @@ impl LogUpdate {
                     address: command.client.ip(),
                     ..login(token, now)
                 });
+            } else if let StateChangeEvent::NotificationsStored(_) = stored
+                && let Operation::Notify(notified) = &command.operation
+            {
+                let events = notified.news.iter().map(|news| news.event(now));
+                update.events.extend(events);
             }
         }
         match command.operation.into_event_step() {

@@ -342,6 +342,7 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::ChecklistSet { .. }
         | StateChangeEvent::SsoConfigured(_)
         | StateChangeEvent::CertificatesStored(_)
+        | StateChangeEvent::NotificationsStored(_)
         | StateChangeEvent::SourceSet { .. }
         | StateChangeEvent::LoginEpochBegun(_)
         | StateChangeEvent::SweepCursorStored(_)

@@ -26,6 +26,7 @@ mod last_logins;
 mod levels;
 mod locks;
 mod methods;
+mod notifications;
 mod numbers;
 mod origins;
 mod password_links;

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{Expiring, Time};
-use quorid_languages::Language;
-use quorid_outbound::email::{self, Email};
-use quorid_service::{IfNotLeader, Recipient, ServiceError, SsoUpdateError};
-use tracing::{info, warn};
+use quorid_outbound::email;
+use quorid_service::{IfNotLeader, ServiceError, SsoUpdateError};
+use tracing::info;
 
-use crate::{Frontend, servers::ClusterStatusReport};
+use crate::{Frontend, notifications::mailing, servers::ClusterStatusReport};
 
 /// Stores the admin certificates that this server has seen. The leader also sends the warnings
 /// that are due. A warning is recorded after it was sent, so a failover may repeat it.
@@ -36,14 +35,9 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     }
     let brand = email_client.brand(&frontend.service);
     let site = &brand.name;
-    let subject = format!("{site}: certificates or secrets expire soon");
-    let mut email = Email::new(Language::ENGLISH, &subject)
-        .paragraph(&format!(
-            "The following certificates or secrets for {site} need your attention."
-        ))
-        .note(
-            "You are receiving this email because you are an admin. `quorid doctor` shows the current state.",
-        );
+    let mut email = mailing::begin(&brand, "certificates or secrets expire soon").paragraph(
+        &format!("The following certificates or secrets for {site} need your attention."),
+    );
     for (item, _) in &due {
         email = email
             .fact("Problem", &sentence(item, now))
@@ -56,21 +50,14 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     let mut emails: BTreeMap<_, _> = contact
         .map(|address| (address.clone(), email.clone()))
         .collect();
-    for admin in certificates.admins().await?.iter().map(Recipient::new) {
-        emails.insert(admin.address, email.clone().greet(&admin.name));
-    }
-    // A contact or an admin without an email address has the empty string.
+    // ACME settings without a contact have the empty string.
     emails.remove("");
-    let mut any_sent = false;
-    for (address, email) in &emails {
-        match email_client.send(address, &brand, email).await {
-            Ok(()) => any_sent = true,
-            Err(why) => warn!(event = "mail_failed", %why, "failed to send an expiry warning: \
-                {why}"),
-        }
+    for (address, admin) in frontend.admins_by_address().await? {
+        emails.insert(address, email.clone().greet(&admin.name));
     }
+    let attempt = mailing::send_all(&email_client, &brand, &emails, "an expiry warning").await;
     // One successful email is enough to record the warnings as sent.
-    if any_sent {
+    if attempt.sent > 0 {
         info!(
             event = "expiry_warned",
             items = due.len(),

@@ -1,11 +1,17 @@
 //! Turns facts about the cluster into findings. A check is `Ok` only on evidence.
 
+mod event_log;
+mod provisioning;
+mod trouble;
+
 use std::net::IpAddr;
 
 use quorid_api::proto::{AcmeStatus, BackupPlace, ServerCertificates, ServerStatus};
 use quorid_directory::{Expiring, SyncSource, Time};
 use strum::IntoStaticStr;
 
+pub(crate) use self::trouble::{Trouble, lost_server};
+pub(super) use self::{event_log::EventLog, provisioning::Target};
 use crate::{backups::DRILL, certificates::sentence};
 
 /// Maximum number of names in a finding.
@@ -42,11 +48,13 @@ pub enum Topic {
     Email,
     Clocks,
     Disks,
+    EventLog,
     Organization,
     Users,
     Apps,
     AdminRecovery,
     Sources,
+    Provisioning,
     FeatureLevel,
 }
 
@@ -93,8 +101,7 @@ pub(super) struct Facts {
     pub(super) backup_key_opens_ca: bool,
     /// Why the backups would not survive the loss of a host; `None` if they would.
     pub(super) backup_gap: Option<&'static str>,
-    /// The first backup destination whose last attempt failed.
-    pub(super) backup_error: Option<BackupPlace>,
+    pub(super) backup_places: Vec<BackupPlace>,
     pub(super) archive_problem: Option<String>,
     /// Whether the cluster-wide settings include an email server.
     pub(super) has_site_email: bool,
@@ -107,6 +114,9 @@ pub(super) struct Facts {
     pub(super) has_apps: bool,
     pub(super) admins_without_recovery: Vec<String>,
     pub(super) sources: Vec<SyncSource>,
+    pub(super) targets: Vec<Target>,
+    /// `None` below the feature level of the event log.
+    pub(super) event_log: Option<EventLog>,
     /// The effects of raising the feature level; `None` if it is the highest one.
     pub(super) upgrade: Option<Vec<String>>,
 }
@@ -136,8 +146,8 @@ struct Problem {
 /// The summary of a check that passed, or its problem.
 type Finding = Result<String, Problem>;
 
-/// Runs all checks. Sources are checked only if there are any, and the feature level only if it can
-/// be raised.
+/// Runs all checks. Sources and provisioning are checked only if there are any, and the feature
+/// level only if it can be raised.
 pub(super) fn judge(facts: &Facts) -> Vec<Check> {
     let mut findings = vec![
         (Topic::Quorum, quorum(facts)),
@@ -149,6 +159,10 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
         (Topic::Email, email(facts)),
         (Topic::Clocks, clocks(facts)),
         (Topic::Disks, disks(facts)),
+        (
+            Topic::EventLog,
+            event_log::check(facts.event_log, facts.now),
+        ),
         (Topic::Organization, organization(facts)),
         (Topic::Users, users(facts)),
         (Topic::Apps, apps(facts)),
@@ -156,6 +170,9 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
     ];
     if !facts.sources.is_empty() {
         findings.push((Topic::Sources, sources(facts)));
+    }
+    if !facts.targets.is_empty() {
+        findings.push((Topic::Provisioning, provisioning::check(&facts.targets)));
     }
     let mut checks: Vec<_> = findings.into_iter().map(check).collect();
     if let Some(effects) = &facts.upgrade {
@@ -248,10 +265,7 @@ fn quorum(facts: &Facts) -> Finding {
         } else {
             "; losing another host stops all logins"
         };
-        let fix = format!(
-            "start it; if its host is lost: quorid cluster invite {0} --replace {0}",
-            lost.name
-        );
+        let fix = lost_server(&lost.name).fix;
         return warning(format!("no response from {down}{more}"), fix);
     }
     // All servers respond, but the majority needs every voter.
@@ -498,7 +512,8 @@ fn ca_recovery(facts: &Facts) -> Finding {
 }
 
 fn backups(facts: &Facts) -> Finding {
-    if let Some(place) = &facts.backup_error {
+    let mut places = facts.backup_places.iter();
+    if let Some(place) = places.find(|place| !place.error.is_empty()) {
         warning(
             format!(
                 "the last backup of {} failed: {}",
@@ -666,6 +681,12 @@ impl Facts {
 }
 
 impl Topic {
+    /// The stable name of the check, in the API and in events.
+    #[must_use]
+    pub fn id(self) -> &'static str {
+        self.into()
+    }
+
     /// The heading of the check.
     #[must_use]
     pub fn title(self) -> &'static str {
@@ -679,11 +700,13 @@ impl Topic {
             Self::Email => "Email",
             Self::Clocks => "Clocks",
             Self::Disks => "Disks",
+            Self::EventLog => "Event log",
             Self::Organization => "Organization name",
             Self::Users => "Users",
             Self::Apps => "First app",
             Self::AdminRecovery => "Admin recovery",
             Self::Sources => "Sources",
+            Self::Provisioning => "Provisioning",
             Self::FeatureLevel => "Feature level",
         }
     }

@@ -41,6 +41,7 @@ mod lifecycle;
 mod lost_servers;
 mod memory;
 mod migrate;
+mod notifications;
 mod password_hashes;
 mod permissions;
 mod receipts;

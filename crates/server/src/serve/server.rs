@@ -86,6 +86,7 @@ pub struct RunningServer {
     events: EventReplication,
     provisioning: JoinHandle<()>,
     renewal: JoinHandle<()>,
+    notifications: JoinHandle<()>,
     sources: JoinHandle<()>,
     audit: Option<Arc<AuditLineQueue>>,
 }
@@ -346,6 +347,8 @@ impl RunningServer {
         other_ports.push(threads.spawn(public_ports.run()));
 
         let renewal = threads.spawn(renewal::run(Arc::downgrade(&frontend)));
+        let notifications = quorid_frontend::notifications::run(Arc::downgrade(&frontend));
+        let notifications = threads.spawn(notifications);
         let cluster = node.cluster();
         let service = Arc::clone(&frontend.service);
         let weak_service = Arc::downgrade(&service);
@@ -370,6 +373,7 @@ impl RunningServer {
             events,
             provisioning,
             renewal,
+            notifications,
             sources,
             audit,
         })
@@ -429,6 +433,7 @@ impl RunningServer {
         let archive_rest = self.backups.stop();
         self.provisioning.abort();
         self.renewal.abort();
+        self.notifications.abort();
         self.sources.abort();
         self.node.resign().await;
         self.phase.send_replace(ShutdownPhase::Closing);

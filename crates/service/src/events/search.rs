@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use quorid_directory::{
-    FeatureLevel, ObjectId, ObjectSelector, PlantedBug, Principal, Rejection, Role, Time,
+    DirectorySetting, FeatureLevel, ObjectId, ObjectSelector, ObjectView as _, PlantedBug, Principal, Rejection, Role, Time,
     cli_client::find_client,
     events::{Event, EventFilter, EventId, EventKind, Outcome},
     is_planted, last_record_of_deleted,
@@ -166,6 +166,17 @@ impl Events<'_> {
     /// The size and the ends of the log, for this server's own use.
     pub fn extent(self) -> Result<EventLogExtent, ServiceError> {
         Ok(self.service.node.read()?.event_log()?)
+    }
+
+    /// The log's age limit in ms and its size limit in bytes; `None` below its feature level.
+    pub fn limits(self) -> Result<Option<(u64, u64)>, ServiceError> {
+        let view = self.service.node.read()?;
+        if view.level()? < FeatureLevel::EVENTS {
+            return Ok(None);
+        }
+        let age_max_ms = view.setting_in_effect(DirectorySetting::Events)?;
+        let bytes_max = view.setting_in_effect(DirectorySetting::EventsBytes)?;
+        Ok(Some((age_max_ms, bytes_max)))
     }
 
     async fn authorize(self, caller: &Caller, query: &EventQuery) -> Result<Permit, ServiceError> {

@@ -106,14 +106,20 @@ impl ClusterCertificates<'_> {
         Ok(admins)
     }
 
-    /// Returns a reader of this server's state that sees everything, because it reads as a client
-    /// with an admin certificate.
-    async fn reader(self) -> Result<Reader, ServiceError> {
-        let mut caller = Caller::new(ClientAddress::server());
-        caller.admin = Some(CommonName::from_certificate("server"));
+    /// Returns a reader of this server's state that sees everything. The caller must authorize.
+    pub async fn reader(self) -> Result<Reader, ServiceError> {
+        let caller = server_caller();
         self.service
             .objects()
             .reader(&caller, ReadConsistency::Stale)
             .await
     }
+}
+
+/// The caller for this server's own reads. It sees everything, as a client with an admin
+/// certificate does.
+pub(crate) fn server_caller() -> Caller {
+    let mut caller = Caller::new(ClientAddress::server());
+    caller.admin = Some(CommonName::from_certificate("server"));
+    caller
 }

@@ -151,6 +151,7 @@ stored_oneof! {
         NoteSweep(cursor) => NoteSweep(cursor),
         RecordRequest(fingerprint) => RecordRequest(fingerprint),
         Events(step) => Events(step),
+        Notify(update) => Notify(update),
         UseAssertion(assertion) => UseAssertion(assertion),
         IssueAdminToken(token) => IssueAdminToken(token),
         ConfigureSso(sso) => ConfigureSso(sso),

@@ -68,6 +68,22 @@ pub(crate) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<De
 }
 
 impl ReadView {
+    /// Up to `limit` deadlines that follow `after`, the earliest first.
+    pub fn deadlines_after(
+        &self,
+        after: Option<&Deadline>,
+        limit: usize,
+    ) -> Result<Vec<Deadline>, Fault> {
+        let after = after.map(key);
+        first_rows(
+            self.rows(),
+            &TABLE.raw,
+            after.as_deref(),
+            limit,
+            |key, _| decode(key),
+        )
+    }
+
     /// The expiry times of a group's memberships, each with its member, which may be deleted.
     pub fn membership_ends(&self, group: &ObjectId) -> Result<Vec<(Time, ObjectId)>, Fault> {
         rows_with_prefix(self.rows(), &ENDS.raw, group.as_bytes(), |key, value| {

@@ -198,6 +198,7 @@ macro_rules! uncached_lookups {
             source(name: &str) -> Option<quorid_directory::SyncSource> = $crate::sources::TABLE.get;
             sources() -> Vec<quorid_directory::SyncSource> = $crate::sources::TABLE.all;
             certificates() -> quorid_directory::Certificates = $crate::site::certificates;
+            notifications() -> quorid_directory::notifications::State = $crate::notifications::get;
             sso_configuration() -> Option<SsoConfiguration> = sso::configuration;
             backchannel_logout(session: &TokenId, app: &ObjectId)
                 -> Option<quorid_directory::BackchannelLogout> = sso::find_notice;

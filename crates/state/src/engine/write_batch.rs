@@ -519,6 +519,9 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 None => crate::sources::TABLE.remove(self.batch, name),
             },
             StateChangeEvent::CertificatesStored(all) => crate::site::put(self.batch, all),
+            StateChangeEvent::NotificationsStored(state) => {
+                crate::notifications::put(self.batch, state)
+            }
             StateChangeEvent::LoginEpochBegun(epoch) => {
                 self.batch.set_number(single_values::LOGIN_EPOCH, epoch.0)
             }

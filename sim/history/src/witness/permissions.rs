@@ -116,6 +116,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::IssueAdminToken(_)
             | Asks::ConfigureSso(_)
             | Asks::ConfigureCertificates(_)
+            | Asks::Notify(_)
             | Asks::ForgetBackchannelLogouts(_)
             | Asks::AddFactors(_)
             | Asks::AddFirstPasskey(_)

@@ -289,6 +289,7 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::InvitationRemoved { .. }
             | StateChangeEvent::SsoConfigured(_)
             | StateChangeEvent::CertificatesStored(_)
+            | StateChangeEvent::NotificationsStored(_)
             | StateChangeEvent::SourceSet { .. }
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::SweepCursorStored(_)

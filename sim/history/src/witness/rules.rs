@@ -50,6 +50,7 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::InvitationRemoved { .. }
             | StateChangeEvent::SsoConfigured(_)
             | StateChangeEvent::CertificatesStored(_)
+            | StateChangeEvent::NotificationsStored(_)
             | StateChangeEvent::SourceSet { .. }
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::SweepCursorStored(_)

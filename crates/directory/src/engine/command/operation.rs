@@ -39,6 +39,7 @@ use crate::{
         Revision, StoredHash, Time, definition::Definition, edit::AttributeEdit, id::ObjectId,
         name::Username, object::ObjectKind, schema::Schema,
     },
+    notifications,
     permissions::Action,
     providers::Step,
     provisioning::{Control, ControlRequest, DoneMark, Recheck, Report},
@@ -240,6 +241,8 @@ pub enum Operation {
     RecordRequest(RequestFingerprint),
     /// Appends to the event log, or tidies it. Only servers propose this operation; clients cannot.
     Events(events::Step),
+    /// Stores what admins are notified of. Only servers propose this operation; clients cannot.
+    Notify(Box<notifications::Update>),
     /// Consumes a client assertion whose signature a server has verified. Only servers propose this
     /// operation; clients cannot.
     UseAssertion(Assertion),
@@ -418,6 +421,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             // The event log is apart from the other state: see `LogUpdate`.
             Operation::Events(_) => Ok(self.no_change()),
+            Operation::Notify(update) => self.notify(update),
             Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
             Operation::IssueAdminToken(token) => self.issue_admin_token(token),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
@@ -532,7 +536,7 @@ impl Operation {
                 is_new = levels.any(|level| level > FeatureLevel::OLDEST_SERVED);
             }
             Self::ReportDeliveries(report) => is_new = !report.progress.subscriptions.is_empty(),
-            Self::RecordRequest(_) | Self::Events(_) => is_new = true,
+            Self::RecordRequest(_) | Self::Events(_) | Self::Notify(_) => is_new = true,
             Self::StageMembers { .. }
             | Self::FinishStaged { .. }
             | Self::Delete { .. }
@@ -776,6 +780,7 @@ impl Operation {
             Operation::RecordRequest(fingerprint) => hash.tag(58).bytes(fingerprint.as_bytes()),
             // Only servers make these requests, and they never reuse an id.
             Operation::Events(_) => hash.tag(72),
+            Operation::Notify(update) => hash.tag(71).number(update.state.version.0),
             Operation::RunDueTask => hash.tag(43),
             // The destination is left out, because a retry may have one only after an upgrade.
             Operation::ControlTarget(control) => {

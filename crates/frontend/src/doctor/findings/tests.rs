@@ -40,6 +40,7 @@ fn healthy() -> Facts {
         has_name: true,
         has_users: true,
         has_apps: true,
+        event_log: Some(EventLog::default()),
         ..Facts::default()
     }
 }
@@ -254,4 +255,74 @@ fn the_ca_key_cannot_be_stored_before_there_is_a_backup_key() {
     };
     assert!(fix(false).starts_with("quorid backup set --new-key"));
     assert!(!fix(true).contains("--new-key"));
+}
+
+fn failed_backup(server: &str) -> BackupPlace {
+    BackupPlace {
+        server: server.to_owned(),
+        error: "uid=ana".to_owned(),
+        ..BackupPlace::default()
+    }
+}
+
+#[test]
+fn admins_are_notified_of_trouble_but_not_of_advice() {
+    type Fault = fn(&mut Facts);
+    let cases: [(Fault, &[(&str, &str)]); 8] = [
+        (|facts| facts.has_apps = false, &[]),
+        (|facts| facts.backup_gap = Some("none"), &[]),
+        (|facts| facts.servers[2].probe = Err("refused".into()), &[]),
+        (|facts| expires_on(facts, 1_001), &[]),
+        (
+            |facts| expires_on(facts, 999),
+            &[("certificates", "the CA")],
+        ),
+        (
+            |facts| facts.servers[0].status.as_mut().unwrap().disk_is_low = true,
+            &[("disks", "s1")],
+        ),
+        (
+            |facts| facts.backup_places = vec![failed_backup("s1"), failed_backup("s2")],
+            &[("backups", "s1"), ("backups", "s2")],
+        ),
+        (
+            |facts| {
+                facts.targets = vec![Target {
+                    app: "wiki".to_owned(),
+                    state: quorid_service::provisioning::State::Failing,
+                }];
+            },
+            &[("provisioning", "wiki")],
+        ),
+    ];
+    for (fault, expected) in cases {
+        let mut facts = healthy();
+        fault(&mut facts);
+        let problems = Trouble::find(&facts).problems;
+        let found: Vec<_> = problems
+            .iter()
+            .map(|problem| (problem.check.as_str(), problem.subject.as_str()))
+            .collect();
+        assert_eq!(found, expected);
+        assert!(!format!("{problems:?}").contains("uid=ana"));
+    }
+}
+
+#[test]
+fn a_lost_server_neither_causes_nor_ends_other_problems() {
+    let mut facts = healthy();
+    facts.servers[1].status = None;
+    facts.servers[1].probe = Err("it is not responding".into());
+    let trouble = Trouble::find(&facts);
+    assert!(trouble.problems.is_empty());
+    for (check, subject, was_checked) in [
+        ("disks", "s2", false),
+        ("backups", "s2", false),
+        ("certificates", "", false),
+        ("quorum", "s1", false),
+        ("disks", "s1", true),
+        ("sources", "s2", true),
+    ] {
+        assert_eq!(trouble.was_checked(check, subject), was_checked, "{check}");
+    }
 }

@@ -18,12 +18,18 @@ use tokio_rustls::{TlsAcceptor, rustls::ServerConfig};
 
 /// The only password that the SMTP server accepts. It also takes email without a login.
 pub const EMAIL_PASSWORD: &str = "sesame-at-the-mail-server";
+/// Text that only notifications for admins have.
+const FOR_ADMINS: &str = "because you are an admin";
 
 /// An SMTP server that keeps what it gets. It refuses recipients that begin with `gone`. After the
 /// first email to one that begins with `cut`, it closes the connection without a reply.
 #[derive(Clone)]
 pub struct SmtpServer {
     emails: watch::Sender<Vec<Email>>,
+    /// Notifications for admins arrive at any time, so they do not count among `emails`.
+    notifications: watch::Sender<Vec<Email>>,
+    /// Whether a connection has got a greeting other than 220.
+    has_refused: watch::Sender<bool>,
     greeting: Arc<Mutex<&'static str>>,
     /// Number of emails from which the server keeps an email, but withholds its reply.
     silent_from: watch::Sender<usize>,
@@ -75,6 +81,8 @@ impl SmtpServer {
     fn serve(listener: TcpListener, tls: Option<TlsAcceptor>) -> Self {
         let server = Self {
             emails: watch::Sender::default(),
+            notifications: watch::Sender::default(),
+            has_refused: watch::Sender::default(),
             greeting: Arc::new(Mutex::new("220 mail")),
             silent_from: watch::Sender::new(usize::MAX),
         };
@@ -107,7 +115,23 @@ impl SmtpServer {
 
     /// Waits for at least `count` emails, and returns all. Panics after a minute without a new one.
     pub async fn wait_for(&self, count: usize) -> Vec<Email> {
-        let mut emails = self.emails.subscribe();
+        Self::wait_in(self.emails.subscribe(), count).await
+    }
+
+    /// Like [`Self::wait_for`], for the notifications that admins get.
+    pub async fn wait_for_notifications(&self, count: usize) -> Vec<Email> {
+        Self::wait_in(self.notifications.subscribe(), count).await
+    }
+
+    /// Waits until a connection is refused because of [`Self::greet`]. Panics after a minute.
+    pub async fn wait_for_refusal(&self) {
+        let mut has_refused = self.has_refused.subscribe();
+        let refused = has_refused.wait_for(|has_refused| *has_refused);
+        let refused = timeout(Duration::from_secs(60), refused).await;
+        drop(refused.expect("a connection in time").expect("a server"));
+    }
+
+    async fn wait_in(mut emails: watch::Receiver<Vec<Email>>, count: usize) -> Vec<Email> {
         while emails.borrow_and_update().len() < count {
             let changed = timeout(Duration::from_secs(60), emails.changed()).await;
             changed.expect("a mail in time").expect("a server");
@@ -118,6 +142,9 @@ impl SmtpServer {
     async fn talk(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Option<()> {
         let mut stream = BufReader::new(stream);
         let (mut reply, mut to) = (*self.greeting.lock().expect("whole"), String::new());
+        if !reply.starts_with("220") {
+            self.has_refused.send_replace(true);
+        }
         loop {
             let line = format!("{reply}\r\n");
             stream.write_all(line.as_bytes()).await.ok()?;
@@ -168,6 +195,11 @@ impl SmtpServer {
     }
 
     async fn keep(&self, to: String, text: String) {
+        if text.contains(FOR_ADMINS) {
+            self.notifications
+                .send_modify(|emails| emails.push(Email { to, text }));
+            return;
+        }
         let mut number = 0;
         self.emails.send_modify(|emails| {
             emails.push(Email { to, text });

@@ -35,7 +35,7 @@ pub(crate) async fn with_email(tls: MailTlsMode) -> (TestServer, UnboundedReceiv
     start(tls, |email| !email.contains("If you did not expect this")).await
 }
 
-/// Like [`with_email`], with all emails.
+/// Like [`with_email`], with the notices of changes.
 pub(crate) async fn with_notices() -> (TestServer, UnboundedReceiver<String>) {
     start(MailTlsMode::Implicit, |_| true).await
 }
@@ -63,7 +63,8 @@ async fn start(
     let files = files.into_inner().expect("whole");
     let (taken, emails) = unbounded_channel();
     let taken = move |email: String| {
-        if is_wanted(&email) {
+        // Notifications for admins arrive at any time.
+        if is_wanted(&email) && !email.contains("because you are an admin") {
             drop(taken.send(email));
         }
     };

@@ -81,6 +81,7 @@ pub(super) fn operation_line(operation: &Operation, now: Time, schema: &Schema) 
         Operation::NoteSweep(_) => ("note_sweep", AuditLine::default()),
         Operation::RecordRequest(_) => ("record_request", AuditLine::default()),
         Operation::Events(_) => ("record_events", AuditLine::default()),
+        Operation::Notify(_) => ("notify", AuditLine::default()),
         Operation::RunDueTask => ("pass_deadline", AuditLine::default()),
         Operation::ControlTarget(request) => {
             let mut line = selector_line(&request.app);

@@ -36,6 +36,8 @@ pub(super) async fn sections(
     mut checks: Vec<Check>,
     is_server_lost: bool,
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
+    // `stuck_provisioning` lists each target, with a link.
+    checks.retain(|check| check.topic != Topic::Provisioning);
     let is_about_admins = |check: &Check| check.topic == Topic::AdminRecovery;
     // A missing admin recovery does not fail `quorid doctor`, but can lock everybody out, so show
     // it as a warning.
@@ -193,6 +195,8 @@ fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
         | Topic::CaRecovery
         | Topic::Clocks
         | Topic::FeatureLevel
+        | Topic::EventLog
+        | Topic::Provisioning
         | Topic::Disks => return None,
     })
 }
