@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use anyhow::{bail, ensure};
 use quorid_directory::{
-    Command, CommandReply, FeatureLevel, MemoryState, ObjectId, Revision, StateView as _, decide,
+    Command, CommandReply, FeatureLevel, MemoryState, ObjectId, ObjectView as _, Revision,
+    StateView as _, decide,
     events::{Event, EventId, LogUpdate},
 };
 use quorid_history::witness::CommittedRaftLog;

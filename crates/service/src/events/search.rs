@@ -7,7 +7,8 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use quorid_directory::{
-    DirectorySetting, FeatureLevel, ObjectId, ObjectSelector, ObjectView as _, PlantedBug, Principal, Rejection, Role, Time,
+    DirectorySetting, FeatureLevel, ObjectId, ObjectSelector, PlantedBug, Principal, Rejection,
+    Role, Time,
     cli_client::find_client,
     events::{Event, EventFilter, EventId, EventKind, Outcome},
     is_planted, last_record_of_deleted,
