@@ -2,7 +2,7 @@
 //!
 //! Auditors, user managers and admins read all events. Others read the logins of their own
 //! account, and the help desk those of users without a role. Only admins see the IP addresses of
-//! other accounts, or search by one.
+//! other accounts, search by one, or see what a check of `doctor` has found.
 
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
@@ -58,7 +58,7 @@ pub struct EventQuery {
 pub struct VisibleEvent {
     /// Id of the event.
     pub id: EventId,
-    /// The event, without its IP address if the client may not see that.
+    /// The event, without the fields that the client may not see.
     pub event: Event,
     /// Username of `event.account`.
     pub username: String,
@@ -93,7 +93,7 @@ struct Permit {
     filter: EventFilter,
     /// The client's account, whose IP addresses it may see.
     own: Option<ObjectId>,
-    sees_all_addresses: bool,
+    is_admin: bool,
     /// The only account whose events the client may see, unless it may see all.
     only: Option<ObjectId>,
 }
@@ -194,7 +194,7 @@ impl Events<'_> {
         let reads_all = permissions
             .check_permission(caller, &view, &principal, action)
             .is_ok();
-        let sees_all_addresses = is_admin(caller, &view, &principal)?;
+        let is_admin = is_admin(caller, &view, &principal)?;
         let current = view.level()?;
         drop(view);
 
@@ -214,7 +214,7 @@ impl Events<'_> {
         let account = self.find(query.account.as_ref(), reads_all)?;
         // Otherwise a client could find out an address by guessing it. That includes a search of
         // its own account, which also matches the events in which others acted on it.
-        if query.address.is_some() && !sees_all_addresses {
+        if query.address.is_some() && !is_admin {
             let what = "searching events by IP address";
             return Err(AccessDenied::AdminNeeded { what }.into());
         }
@@ -234,7 +234,7 @@ impl Events<'_> {
         Ok(Permit {
             filter,
             own,
-            sees_all_addresses,
+            is_admin,
             only,
         })
     }
@@ -358,8 +358,23 @@ impl Permit {
         if self.only.is_some() && event.account != self.only {
             return None;
         }
-        if !self.sees_all_addresses && (self.own.is_none() || event.account != self.own) {
+        if self.is_admin {
+            return Some(event);
+        }
+        // A token has the address of the app that asked for it, even if its subject is a user.
+        let sender = if event.kind == EventKind::Token {
+            event.app
+        } else {
+            event.account
+        };
+        if self.own.is_none() || sender != self.own {
             event.address = None;
+        }
+        if matches!(
+            event.kind,
+            EventKind::CheckFailed | EventKind::CheckRecovered
+        ) {
+            event.detail.clear();
         }
         Some(event)
     }
@@ -439,4 +454,43 @@ pub(crate) fn is_admin(
 ) -> Result<bool, ServiceError> {
     Ok(matches!(principal, Principal::Admin(_))
         || usable_roles(caller, view, principal)?.contains(&Role::Operator))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_admins_see_the_addresses_of_apps_and_the_findings_of_checks() {
+        let ana = Some(ObjectId::from_bytes([1; 16]));
+        let wiki = Some(ObjectId::from_bytes([2; 16]));
+        // The last column says whether the address and the detail are visible.
+        for (kind, own, is_admin, expected) in [
+            (EventKind::AppLogin, ana, false, (true, true)),
+            (EventKind::AppLogin, wiki, false, (false, true)),
+            (EventKind::Token, ana, false, (false, true)),
+            (EventKind::Token, wiki, false, (true, true)),
+            (EventKind::Token, ana, true, (true, true)),
+            (EventKind::CheckFailed, wiki, false, (false, false)),
+            (EventKind::CheckRecovered, wiki, false, (false, false)),
+            (EventKind::CheckFailed, None, true, (true, true)),
+        ] {
+            let permit = Permit {
+                filter: EventFilter::default(),
+                own,
+                is_admin,
+                only: None,
+            };
+            let event = Event {
+                account: ana,
+                app: wiki,
+                address: Some([192, 0, 2, 7].into()),
+                detail: "the disk is nearly full on n1".to_owned(),
+                ..Event::new(kind, Time(0))
+            };
+            let reduced = permit.reduce(event).expect("visible");
+            let visible = (reduced.address.is_some(), !reduced.detail.is_empty());
+            assert_eq!(visible, expected, "{kind:?}, {own:?}, {is_admin}");
+        }
+    }
 }

@@ -169,6 +169,7 @@ async fn a_user_who_loses_access_before_the_code_is_redeemed_has_a_denied_app_lo
     let denied = event(&testbed, EventKind::AppLogin, |_| true).await;
     assert_eq!([&denied.username, &denied.app], ["ana", "gitea"]);
     assert_eq!(denied.event.failure, Some(LoginFailure::Disabled));
+    assert_eq!(denied.event.address, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -185,6 +185,8 @@ impl<'a> Audit<'a> {
             session: Some(session),
             method: method.map(LoginWay::from),
             failure: Some(refusal.into()),
+            // The request usually comes from the app's server, whose address the user may not see.
+            address: None,
             ..self.new_event(EventKind::AppLogin, caller)
         })
     }
