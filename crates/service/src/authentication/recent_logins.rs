@@ -214,6 +214,7 @@ impl Logins<'_> {
         limit: usize,
     ) -> Result<Option<EventId>, ServiceError> {
         for _ in 0..STEPS_MAX {
+            turn(&SEARCHES, caller.source()).await;
             let range = EventRange::Before(before);
             let page = self
                 .service
@@ -232,7 +233,6 @@ impl Logins<'_> {
             }
             let (EventRange::After(rest) | EventRange::Before(rest)) = page.rest;
             before = rest;
-            turn(&SEARCHES, caller.source()).await;
         }
         Ok(Some(before))
     }

@@ -317,35 +317,34 @@ impl Events<'_> {
         let mut events = Vec::new();
         let mut is_complete = false;
         for _ in 0..STEPS_MAX {
+            // Even the first step may read all events that have no index yet.
+            turn(&SEARCHES, caller.source()).await;
+            let view = self.service.node.read()?;
+            let (floor, _) = view.event_ids()?;
+            let mut names = Names::new(&view);
+            if let EventRange::After(cursor) = range
+                && cursor < floor
             {
-                let view = self.service.node.read()?;
-                let (floor, _) = view.event_ids()?;
-                let mut names = Names::new(&view);
-                if let EventRange::After(cursor) = range
-                    && cursor < floor
-                {
-                    // A reader that starts at the beginning has missed nothing that it expected.
-                    if cursor != EventId::default() {
-                        events.push(names.show(floor, removed(&view, self.service.time())?)?);
-                    }
-                    range = EventRange::After(floor);
+                // A reader that starts at the beginning has missed nothing that it expected.
+                if cursor != EventId::default() {
+                    events.push(names.show(floor, removed(&view, self.service.time())?)?);
                 }
-                if events.len() >= limit {
-                    break;
-                }
-                let page = view.events(&permit.filter, range, limit - events.len())?;
-                for (id, event) in page.events {
-                    if let Some(event) = permit.reduce(event) {
-                        events.push(names.show(id, event)?);
-                    }
-                }
-                range = page.rest;
-                is_complete = page.is_complete;
+                range = EventRange::After(floor);
             }
+            if events.len() >= limit {
+                break;
+            }
+            let page = view.events(&permit.filter, range, limit - events.len())?;
+            for (id, event) in page.events {
+                if let Some(event) = permit.reduce(event) {
+                    events.push(names.show(id, event)?);
+                }
+            }
+            range = page.rest;
+            is_complete = page.is_complete;
             if is_complete || events.len() >= limit {
                 break;
             }
-            turn(&SEARCHES, caller.source()).await;
         }
         let (EventRange::After(position) | EventRange::Before(position)) = range;
         Ok((events, position, is_complete))
