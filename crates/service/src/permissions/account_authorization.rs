@@ -201,6 +201,10 @@ impl Permissions<'_> {
             self.service
                 .factors()
                 .check_password_is_enough(caller, &authorization.principal)?;
+            // Otherwise a request that changes nothing would try a password without any event.
+            if caller.principal.as_ref() != Some(&authorization.principal) {
+                self.service.logins().password_accepted(caller, account.id);
+            }
             return Ok(authorization);
         }
         // The account has no password with which the client could prove that it is its own.

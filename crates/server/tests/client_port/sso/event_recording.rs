@@ -1,8 +1,9 @@
 //! Tests of the events and audit lines that logins, tokens, denials and admin actions produce.
 
 use quorid_api::proto::{
-    CheckPasswordRequest, RevokeTokensRequest, groups_client::GroupsClient,
-    revoke_tokens_request::Tokens, tokens_client::TokensClient,
+    Account, AttributeEdit, CheckPasswordRequest, RevokeTokensRequest, UpdateAccountRequest,
+    attribute_edit::Action, groups_client::GroupsClient, revoke_tokens_request::Tokens,
+    tokens_client::TokensClient,
 };
 use quorid_directory::{
     ClientAddress, FeatureLevel,
@@ -154,6 +155,29 @@ async fn a_failed_login_has_its_reason_and_no_typed_name() {
         assert_eq!(login.event.interface, Some(Interface::Api));
         assert!(!format!("{login:?}").contains("tr0ub4dor"));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_right_password_in_a_denied_change_is_a_login() {
+    let testbed = SsoTestbed::start().await;
+    let request = UpdateAccountRequest {
+        account: Some(Account {
+            name: ANA.to_owned(),
+            ..Account::default()
+        }),
+        current_password: "sesame".to_owned(),
+        edits: vec![AttributeEdit {
+            attribute: "disabled".to_owned(),
+            action: Action::Replace.into(),
+            values: vec!["true".to_owned()],
+        }],
+        ..UpdateAccountRequest::default()
+    };
+    let stranger = testbed.servers[0].connect_without_certificate().await;
+    refusal(accounts(&stranger).update_account(request).await);
+
+    let login = event(&testbed, EventKind::Login, |found| found.username == "ana").await;
+    assert_eq!((login.event.failure, login.event.count), (None, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
