@@ -393,6 +393,7 @@ async fn every_call_is_allowed_as_in_the_table() {
 async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_missing() {
     let server = TestServer::start(AccessMode::Closed).await;
     fill(&server.connect_as_admin().await).await;
+    server.wait_for_first_admin().await;
     let stranger = server.connect_without_certificate().await;
     let mut groups = GroupsClient::new(stranger.clone());
     let nowhere = || join("nowhere", "otto");
@@ -423,6 +424,7 @@ async fn validation_needs_the_permissions_of_the_change_and_changes_nothing() {
         server.connect_without_certificate().await,
     );
     fill(&admin).await;
+    server.wait_for_first_admin().await;
     let before = server.entries_without_events().await;
     let is_change = |what: &str| {
         let mut changes = ["CreateAccount", "UpdateAccount", "DeleteAccount"]

@@ -232,6 +232,13 @@ impl TestServer {
         wait_until("the events are replicated", are_replicated).await;
     }
 
+    /// Waits for the log entry with which the leader notes the first admin.
+    pub(crate) async fn wait_for_first_admin(&self) {
+        let notifications = self.server.service().notifications();
+        let is_noted = async || !notifications.stored().expect("read").admins.is_empty();
+        wait_until("the first admin is noted", is_noted).await;
+    }
+
     /// Number of log entries, apart from this server's batches of events.
     pub(crate) async fn entries_without_events(&self) -> u64 {
         self.wait_for_events().await;
