@@ -38,6 +38,28 @@ pub struct State {
     pub digest_day: Time,
     /// News that some admin has not got by email yet, the oldest first.
     pub unsent: Vec<Notice>,
+    /// The admins from before the grants in `unsent`. They are told of these grants even if a new
+    /// admin has removed them since.
+    pub witnesses: Vec<ObjectId>,
+    /// Revision whose email addresses of `witnesses` are used, because a new admin can change them.
+    pub witnesses_revision: Revision,
+}
+
+impl State {
+    /// Whether news of a new admin waits for its emails.
+    pub fn has_unsent_grant(&self) -> bool {
+        self.unsent.iter().any(|notice| notice.news.is_grant())
+    }
+
+    /// Stores the admins that result from the changes after `start` and up to `end`.
+    pub fn set_admins(&mut self, admins: Vec<ObjectId>, start: Revision, end: Revision) {
+        let earlier = std::mem::replace(&mut self.admins, admins);
+        self.admins_revision = Some(end);
+        if self.witnesses.is_empty() || !self.has_unsent_grant() {
+            self.witnesses = earlier;
+            self.witnesses_revision = start;
+        }
+    }
 }
 
 /// A reason why a check of `quorid doctor` fails. Its check and its subject identify it.
@@ -137,6 +159,11 @@ impl Problem {
 }
 
 impl News {
+    /// Whether it is about a new admin.
+    pub const fn is_grant(&self) -> bool {
+        matches!(self, Self::AdminAdded(_))
+    }
+
     /// Updates the list of reported problems.
     pub fn apply_to(&self, problems: &mut Vec<Problem>) {
         match self {

@@ -35,6 +35,7 @@ fn decode(value: &[u8]) -> Result<State, Fault> {
 stored_struct! {
     State as Notifications, required as "state of notifications" {
         version, problems, admins, admins_revision, digest_day as digest_day_ms, unsent,
+        witnesses, witnesses_revision,
     }
 }
 stored_struct! { Problem as CheckProblem { check, subject, summary, fix } }

@@ -9,11 +9,11 @@ use std::{
 
 use quorid_directory::notifications::{NewAdmin, News, Notice};
 use quorid_outbound::email::{Brand, Email, utc};
-use quorid_service::ServiceError;
+use quorid_service::{Recipient, ServiceError};
 
 use super::{
     log_failure,
-    mailing::{Retries, begin, link_console},
+    mailing::{Admin, Retries, begin, link_console},
     next_round,
 };
 use crate::Frontend;
@@ -96,8 +96,17 @@ impl Outbox {
         let brand = client.brand(&frontend.service);
         let mut emails = BTreeMap::new();
         let mut contents = BTreeMap::new();
-        for (address, admin) in frontend.admins_by_address().await? {
+        let mut recipients = frontend.admins_by_address().await?;
+        let present: BTreeSet<_> = recipients.keys().cloned().collect();
+        // A witness replaces a new admin who has taken the same address.
+        for (id, Recipient { name, address, .. }) in frontend.service.notifications().witnesses()? {
+            recipients.insert(address, Admin { id, name });
+        }
+        for (address, admin) in recipients {
             let mut content = notices.to_vec();
+            if !present.contains(&address) {
+                content.retain(|notice| notice.news.is_grant());
+            }
             content.retain(|notice| {
                 let finished = self.finished.get(notice);
                 let is_own =
@@ -126,7 +135,7 @@ impl Outbox {
 fn compose(frontend: &Frontend, brand: &Brand, notices: &[Notice]) -> Result<Email, ServiceError> {
     // A flood of new admins must not push a problem out of the email.
     let mut notices: Vec<_> = notices.iter().collect();
-    notices.sort_by_key(|notice| matches!(notice.news, News::AdminAdded(_)));
+    notices.sort_by_key(|notice| notice.news.is_grant());
     let mut subject = String::new();
     if let Some(first) = notices.first() {
         subject = headline(frontend, &first.news)?;

@@ -85,6 +85,26 @@ async fn a_brief_grant_is_reported_even_if_the_first_email_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_admin_learns_of_a_grant_even_if_disabled_and_given_another_address_after_it() {
+    let site = start().await;
+    let smtp = set_up_email(&site).await;
+    run(&site, &["service create ci", "group add admins ci"]);
+    wait_for_text(&smtp, "service account ci, added by ").await;
+
+    run(
+        &site,
+        &[
+            "group add admins ana",
+            "modify olga --set mail=nobody@example.org",
+            "disable olga",
+        ],
+    );
+
+    let emails = wait_for_text(&smtp, "user ana, added by ").await;
+    assert!(!is_told(&emails, "ben", ""), "{emails:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_digest_lists_only_what_expires_within_a_week() {
     let site = start().await;
     run(

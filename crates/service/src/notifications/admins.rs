@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     AttributeValue, ChangeAuthor, ChangeRecord, DISABLED, DirectoryHistoryReader as _, EXPIRES,
-    ObjectId, ObjectKind, ObjectView as _, ROLE, Revision, Role, StateView as _, Time, VALID_FROM,
-    groups_with_role,
+    MAIL, ObjectId, ObjectKind, ObjectView as _, ROLE, Revision, Role, StateView as _, Time,
+    VALID_FROM, groups_with_role,
     notifications::{NewAdmin, News, Update},
     object_at_version,
 };
@@ -17,10 +17,12 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::Notifications;
-use crate::{SCAN_STEP_MAX, ServiceError, model::objects::object_or_deleted};
+use crate::{Recipient, SCAN_STEP_MAX, ServiceError, model::objects::object_or_deleted};
 
 /// Maximum number of admins that are tracked.
 const ADMINS_MAX: usize = 2_000;
+/// Maximum number of earlier admins who are told of a grant.
+const WITNESSES_MAX: usize = 200;
 /// The first look at the admins reports only those who got the role within this time.
 const RECENT_MS: u64 = 60_000;
 const ACCOUNT_KINDS: [ObjectKind; 2] = [ObjectKind::User, ObjectKind::Service];
@@ -102,8 +104,7 @@ impl Notifications<'_> {
         let news: Vec<_> = added.iter().map(|account| grants.news(*account)).collect();
         let admins: Vec<_> = admins.into_iter().collect();
         if !news.is_empty() || admins != state.admins {
-            state.admins = admins;
-            state.admins_revision = Some(next.revision);
+            state.set_admins(admins, start, next.revision);
             let is_emailed = is_emailed();
             let update = Update {
                 state,
@@ -117,6 +118,25 @@ impl Notifications<'_> {
         }
         *cursor = next;
         Ok(())
+    }
+
+    /// Returns the users who were admins before the unsent grants, with the email addresses that
+    /// they had then.
+    pub fn witnesses(self) -> Result<Vec<(ObjectId, Recipient)>, ServiceError> {
+        let view = self.service.node.read()?;
+        let state = view.notifications()?;
+        let mut witnesses = Vec::new();
+        if !state.has_unsent_grant() {
+            return Ok(witnesses);
+        }
+        for id in state.witnesses {
+            if witnesses.len() < WITNESSES_MAX
+                && let Some(recipient) = recipient_at(&view, &id, state.witnesses_revision)?
+            {
+                witnesses.push((id, recipient));
+            }
+        }
+        Ok(witnesses)
     }
 
     /// Reads the history after a revision to its end. Returns the admins and the cursor there.
@@ -265,6 +285,31 @@ fn could_log_in(
     }
     let earlier = object_at_version(view, account.clone(), version)?;
     Ok(earlier.unwrap_or(account).may_log_in(time))
+}
+
+/// A user with the email address that they had at a revision; `None` if they had none.
+fn recipient_at(
+    view: &ReadView,
+    id: &ObjectId,
+    revision: Revision,
+) -> Result<Option<Recipient>, Fault> {
+    let account = object_or_deleted(view, id)?;
+    let Some(user) = account.filter(|account| account.kind == ObjectKind::User) else {
+        return Ok(None);
+    };
+    let mut recipient = Recipient::new(&user);
+    // `object_at_version` would fail if the user's last earlier change has left the history.
+    let mut version = user.version;
+    while version > revision
+        && let Some(record) = view.change(version)?
+    {
+        if let Some(addresses) = record.attributes.get(&MAIL) {
+            let address = addresses.before.first();
+            recipient.address = address.map(ToString::to_string).unwrap_or_default();
+        }
+        version = record.previous.unwrap_or_default();
+    }
+    Ok((!recipient.address.is_empty()).then_some(recipient))
 }
 
 /// The groups whose direct members are admins.
