@@ -85,6 +85,22 @@ async fn a_brief_grant_is_reported_even_if_the_first_email_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_first_members_of_an_admin_group_are_reported_even_if_removed_at_once() {
+    let site = start().await;
+    let smtp = set_up_email(&site).await;
+
+    run(
+        &site,
+        &[
+            "group create brief --set role=operator --member ben",
+            "group remove brief ben",
+        ],
+    );
+
+    wait_for_text(&smtp, "user ben, added by ").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_admin_learns_of_a_grant_even_if_disabled_and_given_another_address_after_it() {
     let site = start().await;
     let smtp = set_up_email(&site).await;

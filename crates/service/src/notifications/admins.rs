@@ -196,7 +196,8 @@ impl Grants {
                 (true, true) | (false, false) => {}
             }
         }
-        if self.groups.contains(&record.id) {
+        // The record that gives a group the role may add members too, as when it creates the group.
+        if self.groups.contains(&record.id) || !gained.is_empty() {
             for change in &record.members {
                 if change.added {
                     gained.push((change.kind, change.member));
@@ -228,7 +229,9 @@ impl Grants {
             for account in accounts {
                 if self.authors.len() < ADMINS_MAX && could_log_in(view, &account, revision, time)?
                 {
-                    self.authors.insert(account, record.stamp.actor.clone());
+                    // The first author stays, or a new admin could hide it with a second grant.
+                    let author = || record.stamp.actor.clone();
+                    self.authors.entry(account).or_insert_with(author);
                 }
             }
         }
