@@ -138,6 +138,9 @@ impl ReadView {
         let assertions = crate::apps::assertion::list(self.rows(), None, usize::MAX)?;
         let matches = assertions.iter().eq(model.assertions());
         ensure(matches, "the used assertions differ")?;
+        let Ok(notifications) = model.notifications();
+        let matches = self.notifications()? == notifications;
+        ensure(matches, "the state of notifications differs")?;
         let Ok(level) = model.level();
         ensure(self.level()? == level, "the feature level differs")?;
         let Ok(changes) = model.staged_changes();

@@ -10,6 +10,7 @@ use quorid_directory::{
     FeatureLevel, FullName, HashChange, MemoryState, ObjectId, ObjectKind, ObjectSelector,
     Operation, Principal, RequestId, Revision, Schema, StoredHash, Time, Username,
     events::{Event, EventKind, Step},
+    notifications::{NewAdmin, News, Notice, Problem, State, Update},
 };
 use quorid_storage::{
     Fault, RaftLogPosition, StateStoreOptions,
@@ -171,6 +172,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
             target: by_name("ben"),
         },
         Operation::Events(Step::Tidy { expires: true }),
+        Operation::Notify(Box::new(notification())),
     ];
     let commands: Vec<Command> = (1..)
         .zip(operations)
@@ -185,6 +187,44 @@ pub fn seeds() -> Vec<Vec<u8>> {
         .iter()
         .flat_map(|sequence| seeds_of(sequence))
         .collect()
+}
+
+/// The first update of the state of notifications, with every kind of news.
+fn notification() -> Update {
+    let id = |number: u8| ObjectId::from_bytes([number; 16]);
+    let problem = |server: &str| Problem {
+        check: "quorum".to_owned(),
+        subject: server.to_owned(),
+        summary: format!("server {server} is not responding"),
+        fix: "start it".to_owned(),
+    };
+    let state = State {
+        version: Revision(0),
+        problems: vec![problem("s1")],
+        admins: vec![id(1), id(3)],
+        admins_revision: Some(Revision(5)),
+        digest_day: Time(BEGINNING_MS).day(),
+        unsent: vec![Notice {
+            time: Time(BEGINNING_MS),
+            news: News::Failed(problem("s1")),
+        }],
+        witnesses: vec![id(1)],
+        witnesses_revision: Revision(4),
+    };
+    let admin = NewAdmin {
+        account: id(3),
+        by_account: Some(id(1)),
+        by_admin: "olga".to_owned(),
+    };
+    Update {
+        state,
+        news: vec![
+            News::Recovered(problem("s1")),
+            News::Failed(problem("s2")),
+            News::AdminAdded(admin),
+        ],
+        is_emailed: true,
+    }
 }
 
 /// Returns fuzz inputs with a sequence of commands, and with the objects, outcomes and changes that
@@ -226,4 +266,11 @@ pub fn command(number: u64, operation: Operation) -> Command {
 #[test]
 fn the_corpus_passes() {
     quorid_corpus::replay("log_entries", check, seeds);
+}
+
+#[test]
+fn a_notification_is_decoded_as_it_was_encoded() {
+    let command = command(1, Operation::Notify(Box::new(notification())));
+    let decoded = decode_command(&encode_command(&command));
+    assert_eq!(decoded.expect("an encoding of ours"), command);
 }
