@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorid_directory::{
     DirectorySetting, ObjectId, Revision, Time,
-    events::{Event, EventId, LogUpdate},
+    events::{Event, EventId, EventKind, LogUpdate},
 };
 use quorid_storage::{Fault, StateTableReader, TableWriteBatch};
 
@@ -77,13 +77,16 @@ struct Log<'a, 't> {
 
 impl Log<'_, '_> {
     fn append(&mut self, revision: Revision, mut events: Vec<Event>) -> Result<(), Fault> {
-        // An event may have waited at its server while its account was purged.
+        // An event may have waited at its server during a purge. A change never waits.
         for event in &mut events {
-            if let Some(account) = &event.account
-                && !object::TABLE.contains(self.batch, account)?
-                && !tombstone::TABLE.contains(self.batch, account)?
-            {
+            if event.kind == EventKind::Change {
+                continue;
+            }
+            if self.is_gone(event.account)? {
                 event.anonymize();
+            }
+            if self.is_gone(event.target)? {
+                event.target = None;
             }
         }
         let ids = (0..).map(|index| EventId { revision, index });
@@ -99,6 +102,15 @@ impl Log<'_, '_> {
         all.extend(events);
         self.seal(all)?;
         self.limit_size()
+    }
+
+    /// Whether an id is given, and belongs to no object that exists or can be restored.
+    fn is_gone(&self, id: Option<ObjectId>) -> Result<bool, Fault> {
+        let Some(id) = id else {
+            return Ok(false);
+        };
+        Ok(!object::TABLE.contains(self.batch, &id)?
+            && !tombstone::TABLE.contains(self.batch, &id)?)
     }
 
     fn put_new(&mut self, events: Vec<(EventId, Event)>) -> Result<(), Fault> {

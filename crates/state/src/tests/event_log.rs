@@ -316,7 +316,7 @@ fn a_purge_hides_the_events_of_a_user_at_once_and_then_erases_them() {
     assert_eq!(stored_mentions(&log), 1, "only the purge itself");
     assert!(log.all() == log.expected);
 
-    // This event has waited at its server.
+    // These events have waited at their server.
     let late = Event {
         account: Some(user),
         ..login(0, log.now)
@@ -324,6 +324,11 @@ fn a_purge_hides_the_events_of_a_user_at_once_and_then_erases_them() {
     log.record(vec![late]);
     let (_, stored) = &log.newest()[0];
     assert_eq!((stored.account, stored.address), (None, None));
+    log.record(vec![Event {
+        target: Some(user),
+        ..Event::new(EventKind::AdminAction, log.now)
+    }]);
+    assert_eq!(stored_mentions(&log), 1);
 }
 
 proptest! {
