@@ -28,3 +28,4 @@ mod stories;
 mod support;
 mod tokens;
 mod traces;
+mod webhook_backlog;

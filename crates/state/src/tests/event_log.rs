@@ -20,6 +20,8 @@ struct Log {
     revision: u64,
     now: Time,
     expected: Vec<(EventId, Event)>,
+    /// The encoded commands so far. Each had a write batch of its own.
+    commands: Vec<Vec<u8>>,
     _folder: TempDir,
 }
 
@@ -31,6 +33,7 @@ impl Log {
             revision: 0,
             now: Time(NOW_MS),
             expected: Vec::new(),
+            commands: Vec::new(),
             _folder: folder,
         };
         for user in 0..USERS {
@@ -47,10 +50,10 @@ impl Log {
             term: 1,
             index: self.revision,
         };
-        let reply = self
-            .store
-            .write(|batch| batch.command(at, &encode_command(command)));
+        let command = encode_command(command);
+        let reply = self.store.write(|batch| batch.command(at, &command));
         reply.unwrap().outcome.result.unwrap();
+        self.commands.push(command);
     }
 
     fn execute(&mut self, operation: Operation) -> Command {
@@ -240,6 +243,46 @@ fn a_retried_batch_is_recorded_once() {
     let command = log.record(vec![login(1, log.now)]);
     log.apply(&command);
     assert_eq!(log.all(), log.expected);
+}
+
+#[test]
+fn the_log_depends_neither_on_batching_nor_on_a_batch_that_has_failed() {
+    let mut log = Log::new();
+    log.set(DirectorySetting::Events, HOUR_MS);
+    log.fill(3_000);
+    log.now = log.now.after(3 * HOUR_MS);
+    log.fill(3_000);
+    let target = ObjectSelector::AccountId(object_id(77));
+    log.execute(Operation::Delete {
+        target: target.clone(),
+        expected_version: None,
+    });
+    log.execute(Operation::Purge { target });
+    log.tidy();
+    log.fill(10);
+    assert!(log.extent().floor > EventId::default() && log.rows(&BLOCKS) > 0);
+
+    let folder = TempDir::new().unwrap();
+    let other = store(&folder);
+    let apply_in_one_batch = |end: Result<(), Fault>| {
+        other.write(|batch| {
+            for (index, command) in (1..).zip(&log.commands) {
+                batch.command(RaftLogPosition { term: 1, index }, command)?;
+            }
+            end
+        })
+    };
+    apply_in_one_batch(Err(Fault::new("testing", "the disk fails"))).unwrap_err();
+    let extent = other.read().unwrap().event_log().unwrap();
+    assert_eq!((extent.count, extent.oldest), (0, None));
+
+    apply_in_one_batch(Ok(())).unwrap();
+    let view = other.read().unwrap();
+    view.check().unwrap();
+    // The digest does not cover the head.
+    assert_eq!(view.event_log().unwrap(), log.extent());
+    let expected = log.store.read().unwrap().digest().unwrap();
+    assert_eq!(view.digest().unwrap(), expected);
 }
 
 #[test]
