@@ -110,7 +110,8 @@ def hosts() -> None:
 
 def replace(cluster: Cluster, name: str) -> None:
     """Starts a server with an empty data directory in the place of the lost one."""
-    cluster.launch(name)
+    server = cluster.launch(name)
+    server.wait_for(lambda: f"quorid cluster replace {name}" in server.tail(), "the hint to replace it")
     cluster.run("cluster", "replace", name, "--timeout=120s")
     wait_for(lambda: cluster.attempt("cluster", "verify").returncode == 0, f"equal states with the new {name}")
     report(f"{name} was deleted and replaced")
@@ -306,7 +307,7 @@ def restore() -> None:
 
 
 def logins(events: list[Event]) -> list[Event]:
-    return [event for event in events if event["type"] in ("login", "app_login")]
+    return [event for event in events if event["type"] in ("login", "app_login") and event["method"] != "client_secret"]
 
 
 def summary(events: list[Event]) -> list[list[str]]:
