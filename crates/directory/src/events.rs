@@ -13,7 +13,8 @@ mod filter;
 mod kinds;
 mod update;
 
-use std::{fmt, net::IpAddr, str::FromStr};
+use core::net::IpAddr;
+use std::{fmt, str::FromStr};
 
 pub use self::{
     filter::{EventFilter, Outcome},

@@ -1,6 +1,6 @@
 //! Conditions of a search in the event log.
 
-use std::net::IpAddr;
+use core::net::IpAddr;
 
 use super::{Event, EventKind};
 use crate::{ObjectId, Time};
