@@ -158,6 +158,8 @@ impl Factors<'_> {
             let Some(proof) = device.await? else {
                 let step = SecondFactorStep::PasswordVerified;
                 let sealed = self.seal_step(step, Some(account), *password_version, &[])?;
+                let logins = self.service.logins();
+                logins.mfa_prompted(caller, account, LoginWay::Password);
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
             let way = LoginWay::RememberedDevice;

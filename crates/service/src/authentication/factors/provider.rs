@@ -58,6 +58,8 @@ impl Factors<'_> {
                     Zeroizing::new([secret_id.as_bytes(), link.to_string().as_bytes()].concat());
                 let step = SecondFactorStep::ProviderVerified;
                 let sealed = self.seal_step(step, Some(account), self.service.revision(), &data)?;
+                let logins = self.service.logins();
+                logins.mfa_prompted(caller, account, LoginWay::Provider);
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
             let first_step = FirstStep {

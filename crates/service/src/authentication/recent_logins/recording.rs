@@ -72,6 +72,13 @@ impl Logins<'_> {
         }
     }
 
+    /// Records that a password or a provider has verified a user, who must now pass MFA. If no
+    /// login follows, this is the only sign that the password was stolen.
+    pub(crate) fn mfa_prompted(self, caller: &Caller, account: ObjectId, way: LoginWay) {
+        let event = self.login_event(caller, Some(account), way, None);
+        self.service.audit().write_mfa_prompt(caller, &event);
+    }
+
     /// Records a password that was checked and refused.
     pub(crate) fn password_refused(self, caller: &Caller, account: Option<&DirectoryObject>) {
         let now = self.service.clock.now();

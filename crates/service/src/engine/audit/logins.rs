@@ -36,6 +36,16 @@ impl Audit<'_> {
         }
     }
 
+    /// Writes the line for the first step of a login. `event` describes that step, but is not
+    /// recorded, because nobody has logged in yet.
+    pub(crate) fn write_mfa_prompt(self, caller: &Caller, event: &Event) {
+        self.write_line(caller, event, || {
+            let mut line = self.login_line(caller, event, LoginDetails::default())?;
+            line.action = "prompt_mfa";
+            Some(line)
+        });
+    }
+
     /// Creates the line of a login. Returns none if it exceeds the rate limit for denials.
     fn login_line(
         self,

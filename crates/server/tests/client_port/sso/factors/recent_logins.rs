@@ -316,3 +316,24 @@ async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_users_can
         .refresh(testbed.http(), &tokens["refresh_token"]);
     assert_eq!(refreshed.await.1["error"], "invalid_grant");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_that_is_abandoned_at_mfa_has_an_audit_line_but_no_event() {
+    let (testbed, _, _) = ana_with_totp(SsoTestbed::start().await).await;
+    let mut audit = testbed.servers[0].audit();
+    audit.new_ones(&testbed.admin).await;
+    let before = lines(&testbed, "ana").await;
+
+    second_page(&mut testbed.browser(), LOGIN).await;
+
+    let mut written = audit.new_ones(&testbed.admin).await;
+    written.retain(|line| line["action"] == "prompt_mfa" || line["action"] == "login");
+    let [line] = &written[..] else {
+        panic!("{written:?}");
+    };
+    let fields = ["action", "outcome", "display_name", "method"].map(|field| &line[field]);
+    assert_eq!(fields, ["prompt_mfa", "done", "ana", "password"]);
+    assert!(line["address"].is_string(), "{line}");
+    testbed.servers[0].wait_for_events().await;
+    assert_eq!(lines(&testbed, "ana").await, before);
+}

@@ -37,6 +37,13 @@ async fn the_provider_replaces_the_password_and_not_the_second_factor() {
         SECOND_PAGE,
     );
     assert_eq!(browser.cookie, None);
+    let mut audit = site.servers[0].audit();
+    let lines = audit.until(|line| line["action"] == "prompt_mfa").await;
+    let line = lines.last().expect("a line");
+    assert_eq!(
+        [&line["display_name"], &line["method"]],
+        ["ana", "provider"]
+    );
     let page = assert_page(
         browser
             .press(&page, "Continue", &[("code", &app.wrong_code(&site))])
