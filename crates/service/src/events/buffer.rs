@@ -18,7 +18,7 @@ use std::{
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    RequestId, Time,
+    ObjectId, RequestId, Time,
     events::{Event, EventFilter, EventKind, Outcome, Step},
 };
 use tokio::{
@@ -30,6 +30,9 @@ use super::{Events, budget::Budget};
 
 /// Maximum number of events in the buffer. Further ones are counted as a gap.
 const EVENTS_MAX: usize = 100_000;
+/// Number of distinct successes of one account that may wait. Further ones lose their address and
+/// session and so become repeats, which keeps one account from pushing everybody out of the log.
+const DISTINCT_SUCCESSES_MAX: u32 = 20;
 /// Time for which events are collected before they are proposed.
 const DELAY: Duration = Duration::from_millis(800);
 /// Minimum time between two reports of omitted events.
@@ -121,6 +124,8 @@ struct Queue {
     /// The keys are events with their day as the time, and without a count. The day keeps the
     /// events apart that wait for long, such as during an upgrade.
     waiting: HashMap<Event, Occurrences>,
+    /// Number of each account's successes in `waiting`.
+    successes: HashMap<ObjectId, u32>,
     batches: VecDeque<Batch>,
     /// Number of events in `batches` that count towards [`EVENTS_MAX`].
     sealed: usize,
@@ -145,6 +150,7 @@ impl Buffer {
     pub(crate) fn new() -> Self {
         let queue = Queue {
             waiting: HashMap::new(),
+            successes: HashMap::new(),
             batches: VecDeque::new(),
             sealed: 0,
             budget: Budget::new(),
@@ -211,6 +217,7 @@ impl Buffer {
         let mut queue = self.queue.lock();
         let events = in_order(queue.waiting.drain().collect());
         queue.waiting.shrink_to(events.len());
+        queue.successes = HashMap::new();
         queue.sealed += events.len();
         let batches = events.chunks(Step::EVENTS_MAX).map(|events| Batch {
             request: new_request_id(),
@@ -297,14 +304,32 @@ impl Queue {
     }
 
     fn record(&mut self, event: Event) {
-        let (key, new) = self.split(event);
+        let (mut key, new) = self.split(event);
         if let Some(seen) = self.waiting.get_mut(&key) {
             seen.count += new.count;
-        } else if self.admit(&key) {
-            self.waiting.insert(key, new);
-        } else {
-            self.omit(&key, new);
+            return;
         }
+        let account = match key.outcome() {
+            Outcome::Success => key.account,
+            Outcome::Failure => None,
+        };
+        let distinct = account.and_then(|account| self.successes.get(&account));
+        if distinct.is_some_and(|distinct| *distinct >= DISTINCT_SUCCESSES_MAX) {
+            key.address = None;
+            key.session = None;
+            if let Some(seen) = self.waiting.get_mut(&key) {
+                seen.count += new.count;
+                return;
+            }
+        }
+        if !self.admit(&key) {
+            self.omit(&key, new);
+            return;
+        }
+        if let Some(account) = account {
+            *self.successes.entry(account).or_default() += 1;
+        }
+        self.waiting.insert(key, new);
     }
 
     /// Adds an event regardless of the limits.

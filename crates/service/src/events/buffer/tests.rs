@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use quorid_directory::{Revision, events::LoginFailure};
+use quorid_directory::{Revision, TokenId, events::LoginFailure};
 use tokio::time::timeout;
 
 use super::*;
@@ -66,6 +66,40 @@ async fn repeats_of_a_day_are_combined_in_the_order_of_their_first_occurrence() 
         ]
     );
     assert_eq!(buffer.counts().waiting, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_successes_of_one_account_are_combined_without_address_and_session() {
+    let by = |account: u8, event: Event| Event {
+        account: Some(ObjectId::from_bytes([account; 16])),
+        ..event
+    };
+    let flood = |number: u8| Event {
+        session: Some(TokenId::from_bytes([number; _])),
+        ..by(1, login(number.into(), 1))
+    };
+    let buffer = Buffer::new();
+    for number in 0..100 {
+        buffer.record(flood(number));
+    }
+    buffer.record(flood(19));
+    buffer.record(by(1, failure(7)));
+    buffer.record(by(2, login(7, 1)));
+
+    let events = replicate(&buffer).await;
+
+    let combined = by(1, Event::new(EventKind::Login, Time(1)));
+    assert_eq!(
+        events[19..],
+        [
+            times(2, flood(19)),
+            times(80, combined),
+            by(1, failure(7)),
+            by(2, login(7, 1))
+        ]
+    );
+    buffer.record(flood(99));
+    assert_eq!(replicate(&buffer).await, [flood(99)]);
 }
 
 #[tokio::test(start_paused = true)]
