@@ -68,9 +68,21 @@ fn days(ms: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::doctor::findings::{Facts, Trouble};
+
+    /// The checks of which admins are notified.
+    fn notified(event_log: Option<EventLog>, now: Time) -> Vec<String> {
+        let facts = Facts {
+            now,
+            event_log,
+            ..Facts::default()
+        };
+        let problems = Trouble::find(&facts).problems.into_iter();
+        problems.map(|problem| problem.check).collect()
+    }
 
     #[test]
-    fn only_a_log_that_its_size_limit_cuts_short_gets_a_warning() {
+    fn only_a_log_that_its_size_limit_cuts_short_gets_a_warning_and_a_notification() {
         let now = Time(1_000 * DAY_MS);
         for (held_days, bytes, was_trimmed, is_ok) in [
             (30, 99, false, true),
@@ -87,9 +99,12 @@ mod tests {
             };
             let finding = check(Some(log), now);
             assert_eq!(finding.is_ok(), is_ok, "{log:?}");
+            let expected: &[&str] = if is_ok { &[] } else { &["event_log"] };
+            assert_eq!(notified(Some(log), now), expected, "{log:?}");
             let summary = finding.unwrap_or_else(|problem| problem.summary);
             assert!(summary.contains(&format!("{held_days} days")), "{summary}");
         }
         assert!(check(None, now).is_err_and(|problem| problem.status == Status::Unknown));
+        assert_eq!(notified(None, now), [""; 0]);
     }
 }

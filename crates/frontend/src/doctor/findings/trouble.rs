@@ -6,7 +6,7 @@
 
 use quorid_directory::notifications::Problem;
 
-use super::{Facts, SECRET_PAGE, Server, Topic, provisioning};
+use super::{Facts, SECRET_PAGE, Server, Status, Topic, event_log, provisioning};
 use crate::{
     backups::{NO_RECENT_BACKUP, archive_problem},
     certificates::sentence,
@@ -48,6 +48,7 @@ impl Trouble {
         trouble.check_keys(facts);
         trouble.check_backups(facts);
         trouble.check_syncs(facts);
+        trouble.check_event_log(facts);
         trouble
     }
 
@@ -140,6 +141,14 @@ impl Trouble {
                 continue;
             };
             self.add(Topic::Backups, subject, summary, "quorid backup show");
+        }
+    }
+
+    fn check_event_log(&mut self, facts: &Facts) {
+        if let Err(problem) = event_log::check(facts.event_log, facts.now)
+            && problem.status == Status::Warning
+        {
+            self.add(Topic::EventLog, "", problem.summary, &problem.fix);
         }
     }
 
