@@ -22,7 +22,7 @@ const OFFERED: &str = "Apps you can request";
 const DAY_S: u64 = 24 * 60 * 60;
 
 /// Lets the group `writers`, which olga owns, open the app. Returns the path of its page.
-async fn delegate(testbed: &SsoTestbed) -> String {
+pub(super) async fn delegate(testbed: &SsoTestbed) -> String {
     // The SMTP server defers the first email to this address.
     create(
         &testbed.admin,

@@ -1,12 +1,13 @@
 //! Tests of the events and audit lines that logins, tokens, denials and admin actions produce.
 
+use futures_util::FutureExt as _;
 use quorid_api::proto::{
     Account, AttributeEdit, CheckPasswordRequest, RevokeTokensRequest, UpdateAccountRequest,
     attribute_edit::Action, groups_client::GroupsClient, revoke_tokens_request::Tokens,
     tokens_client::TokensClient,
 };
 use quorid_directory::{
-    ClientAddress, FeatureLevel,
+    ClientAddress, FeatureLevel, GroupName, ObjectSelector, PresentedToken, Username,
     events::{EventKind, Interface, LoginFailure, LoginWay},
 };
 use quorid_oidc::SecretFromOauthClient;
@@ -14,6 +15,7 @@ use quorid_service::{Caller, EventQuery, ReadConsistency, VisibleEvent};
 
 use super::{
     apis::{Apis, BILLING},
+    delegation::delegate,
     testbed::{CALLBACK, SsoTestAppCredentials, SsoTestbed, VERIFIER, encoded},
 };
 use crate::{
@@ -264,4 +266,50 @@ async fn a_revocation_is_an_admin_action_unless_the_history_has_it() {
     assert_eq!(action.event.action, "revoke_tokens");
     assert_eq!(action.event.admin, "root");
     assert_eq!(events(&testbed, EventKind::AdminAction).await.len(), 1);
+}
+
+/// Logs a user in, and returns a caller that needs no further check before its command is proposed.
+async fn session_caller(testbed: &SsoTestbed, username: &str) -> Caller {
+    let mut browser = testbed.browser();
+    browser.log_in("/console/login", username).await.page();
+    let cookie = browser.cookie.expect("a cookie");
+    let (_, token) = cookie.split_once('=').expect("a value");
+    let token = PresentedToken::parse(token).expect("a token");
+    let stranger = Caller::new(ClientAddress::parse("192.0.2.7:4000").expect("an address"));
+    let sessions = testbed.servers[0].server.service().sessions();
+    let found = sessions.authenticate(&stranger, token).await;
+    found.expect("readable").expect("a session").0
+}
+
+#[tokio::test]
+async fn a_cancelled_request_is_an_admin_action_only_if_it_was_authorized() {
+    let testbed = SsoTestbed::start().await;
+    delegate(&testbed).await;
+    let delegation = testbed.servers[0].server.service().delegation();
+    let writers = || ObjectSelector::GroupName(GroupName::parse("writers").expect("a name"));
+    let ben = || ObjectSelector::Username(Username::parse("ben").expect("a name"));
+    let caller = session_caller(&testbed, "ben").await;
+    let asked = delegation.request_membership(&caller, writers(), "docs".to_owned(), None);
+    asked.await.expect("asked");
+    let mut audit = testbed.servers[0].audit();
+
+    // Only olga owns the group.
+    for username in ["ana", "olga"] {
+        let caller = session_caller(&testbed, username).await;
+        let answer = delegation.answer_request(&caller, writers(), ben(), true, None);
+        assert!(answer.now_or_never().is_none());
+        let lines = audit
+            .until(|line| line["action"] == "approve_request")
+            .await;
+        assert_eq!(lines.last().expect("a line")["outcome"], "unknown");
+    }
+
+    testbed.servers[0].wait_for_events().await;
+    let mut actions = events(&testbed, EventKind::AdminAction).await;
+    actions.retain(|found| found.event.action == "approve_request");
+    let [action] = &actions[..] else {
+        panic!("{actions:?}");
+    };
+    assert_eq!(action.username, "olga");
+    assert_eq!(action.event.detail, "outcome unknown");
 }

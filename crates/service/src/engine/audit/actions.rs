@@ -16,8 +16,8 @@ use crate::{Audit, Caller, ServiceError, engine::write_path::AcceptedCommand};
 
 /// A running request, which becomes an event if it is denied or is an admin action.
 ///
-/// An admin action is recorded even if this value is dropped, because a cancelled request may still
-/// take effect.
+/// An authorized admin action is recorded even if this value is dropped, because a cancelled
+/// request may still take effect.
 pub(crate) struct PendingEvent<'a> {
     audit: Audit<'a>,
     caller: &'a Caller,
@@ -26,6 +26,8 @@ pub(crate) struct PendingEvent<'a> {
     target: Option<ObjectSelector>,
     /// `None` unless the request is an admin action, and once its outcome is known.
     admin_action: Option<Box<AdminAction>>,
+    /// Whether the admin action is recorded if its outcome stays unknown.
+    is_authorized: bool,
     /// Revision before the request. The outcome of a retry is no newer.
     since: Revision,
 }
@@ -53,11 +55,12 @@ impl<'a> Audit<'a> {
             event.target = Some(ObjectSelector::AccountId(owner));
             event.admin_action = Some(Box::default());
         }
+        event.is_authorized = event.admin_action.is_some() && self.is_authorized(command);
         event
     }
 
-    /// Begins the event for an admin action that needs no command. `server` names the server that
-    /// it concerns, and may be empty.
+    /// Begins the event for an authorized admin action that needs no command. `server` names the
+    /// server that it concerns, and may be empty.
     pub(crate) fn cluster_event(
         self,
         caller: &'a Caller,
@@ -70,6 +73,7 @@ impl<'a> Audit<'a> {
             app: None,
             detail: server.to_owned(),
         }));
+        event.is_authorized = true;
         event
     }
 
@@ -110,8 +114,20 @@ impl<'a> Audit<'a> {
             action,
             target: None,
             admin_action: None,
+            is_authorized: false,
             since: self.service.node.written(),
         }
+    }
+
+    /// Whether the client has an admin certificate, or the rules would accept its command now.
+    /// For some commands, such as an answer to an access request, only they check permissions.
+    fn is_authorized(self, command: &Command) -> bool {
+        if matches!(command.principal, Principal::Admin(_)) {
+            return true;
+        }
+        let view = self.service.node.read();
+        let decision = view.and_then(|view| view.dry_run(command));
+        decision.is_ok_and(|decision| decision.outcome.result.is_ok())
     }
 
     /// The audit action of a command. Those that clients send in bulk need no line for that.
@@ -198,7 +214,9 @@ impl PendingEvent<'_> {
 
 impl Drop for PendingEvent<'_> {
     fn drop(&mut self) {
-        if let Some(mut action) = self.admin_action.take() {
+        if self.is_authorized
+            && let Some(mut action) = self.admin_action.take()
+        {
             action.detail = match action.detail.as_str() {
                 "" => "outcome unknown".to_owned(),
                 subject => format!("{subject}: outcome unknown"),
