@@ -91,6 +91,13 @@ async fn only_a_subscribed_webhook_gets_new_logins_in_order_with_changes() {
     assert!(id.ends_with(&format!("_{event_id}")), "{id}");
     assert_eq!(login["data"]["outcome"], "success");
     assert_eq!(login["data"]["ip_address"], "127.0.0.1");
+    for field in ["reason", "target_id", "target"] {
+        assert_eq!(
+            login["data"].get(field),
+            Some(&serde_json::Value::Null),
+            "{field}"
+        );
+    }
     assert_eq!(
         summary(&messages_until(&directory, &mut plain, "second").await),
         ["person.changed ana", "group.created first"]

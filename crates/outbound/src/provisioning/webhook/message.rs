@@ -220,26 +220,29 @@ fn event_data(visible: &VisibleEvent) -> Value {
         "type": event.kind.as_str(),
         "outcome": event.outcome().as_str(),
         "count": event.count,
-        "user_id": text_or_empty(event.account),
-        "username": visible.username,
-        "app_id": text_or_empty(event.app),
-        "app": visible.app,
-        "target_id": text_or_empty(event.target),
-        "target": visible.target,
-        "method": event.method.map_or("", LoginWay::as_str),
-        "interface": event.interface.map_or("", Interface::as_str),
-        "reason": event.failure.map_or("", LoginFailure::as_str),
-        "reason_text": event.failure.map_or("", LoginFailure::label),
-        "ip_address": text_or_empty(event.address),
-        "session": text_or_empty(event.session),
-        "action": event.action,
-        "admin": event.admin,
-        "detail": event.detail,
+        "user_id": text(event.account),
+        "username": text(Some(&visible.username)),
+        "app_id": text(event.app),
+        "app": text(Some(&visible.app)),
+        "target_id": text(event.target),
+        "target": text(Some(&visible.target)),
+        "method": event.method.map(LoginWay::as_str),
+        "interface": event.interface.map(Interface::as_str),
+        "reason": event.failure.map(LoginFailure::as_str),
+        "reason_text": event.failure.map(LoginFailure::label),
+        "ip_address": text(event.address),
+        "session": text(event.session),
+        "action": text(Some(&event.action)),
+        "admin": text(Some(&event.admin)),
+        "detail": text(Some(&event.detail)),
     })
 }
 
-fn text_or_empty(value: Option<impl ToString>) -> String {
-    value.map(|value| value.to_string()).unwrap_or_default()
+/// The text of a value. As in the API, an absent or empty one is `null`.
+fn text(value: Option<impl ToString>) -> Option<String> {
+    value
+        .map(|value| value.to_string())
+        .filter(|text| !text.is_empty())
 }
 
 fn directory_event(change: &DirectoryWideChange) -> Value {
