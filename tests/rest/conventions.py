@@ -183,7 +183,10 @@ def events(site: Site) -> None:
     [event] = page["events"]
     check("the event", (event["action"], event["target_id"], event["app"]), ("create", user["id"], None))
     check("its change", api.get(f"/changes/{event['revision']}")["id"], user["id"])
-    check("the search", api.get("/events/search?user=eve"), {"events": [event], "next_cursor": None})
+    found = api.get("/events/search?user=eve")
+    check("the search", (found["events"], found["next_cursor"], bool(found["log_start_time"])), ([event], None, True))
+    day = event["time"][:10]
+    check("until includes its day", api.get(f"/events/search?user=eve&since={day}&until={day}")["events"], [event])
     rest = api.get(f"/events?after={page['cursor']}&user=eve")
     check("an empty page", (rest["events"], rest["has_more"], bool(rest["cursor"])), ([], False, True))
     for parameter in ["after=later", f"after={1 << 50}-0", "wait=1h", "type=logon", "outcome=ok", "ip_address=host"]:

@@ -2,12 +2,15 @@
 
 mod calls;
 
+use prost_types::Timestamp;
 use quorid_api::proto;
 use quorid_directory::events::{EventKind, Interface, LoginFailure, LoginWay};
 use quorid_formats::csv_line;
 use quorid_service::VisibleEvent;
 
 use crate::convert::timestamp;
+
+const DAY_SECONDS: i64 = 24 * 60 * 60;
 
 /// Columns of an export. They have the names of the fields in JSON.
 const COLUMNS: [&str; 21] = [
@@ -67,6 +70,16 @@ pub fn to_message(event: VisibleEvent) -> proto::Event {
         detail: event.detail,
         revision: (event.kind == EventKind::Change).then_some(id.revision.0),
     }
+}
+
+/// Returns the midnight (UTC) after a date such as `2026-09-30`; `None` for any other text.
+#[must_use]
+pub fn end_of_day(date: &str) -> Option<Timestamp> {
+    let midnight: Timestamp = format!("{date}T00:00:00Z").parse().ok()?;
+    Some(Timestamp {
+        seconds: midnight.seconds.checked_add(DAY_SECONDS)?,
+        nanos: 0,
+    })
 }
 
 /// Returns the first line of an export.

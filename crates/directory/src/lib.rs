@@ -118,7 +118,9 @@ pub use history::{
         AttributeValuesChange, ChangeRecord, ChangedGroup, ClosedApp, GroupMemberChange,
         ObjectStamps, PasswordEffect,
     },
-    deleted::{ExpiringItem, Expiry, OwnershipReason, Tombstone, UsernameReservation},
+    deleted::{
+        ExpiringItem, Expiry, OwnershipReason, Tombstone, UsernameReservation, id_in_history,
+    },
     keys::{KeyQueue, QueuedKey},
     recorded::{DirectoryRecord, DirectoryWideChange, HistoryRecord, SettingDiff},
     restore::Restore,

@@ -11,7 +11,7 @@ use quorid_api::{
     },
 };
 use quorid_directory::{
-    Time,
+    ObjectSelector, Rejection, Time,
     events::{EventId, EventKind, Outcome},
 };
 use quorid_net::ports::ShutdownPhase;
@@ -19,6 +19,7 @@ use quorid_service::{EventQuery, ServiceError};
 
 use super::to_message;
 use crate::{
+    apps::stored::not_found,
     call::{Call, CallResult},
     convert::{self, pages},
     status::{CallError, RequestError},
@@ -58,7 +59,8 @@ impl Call<'_> {
             Some(page) => page,
             None => feed(Duration::ZERO).await,
         };
-        Ok(page.map_err(feed_error)?.map(|page| ListEventsResponse {
+        let page = page.map_err(|error| explain(error, &query))?;
+        Ok(page.map(|page| ListEventsResponse {
             events: page.events.into_iter().map(to_message).collect(),
             cursor: page.cursor.to_string(),
             has_more: page.has_more,
@@ -75,9 +77,11 @@ impl Call<'_> {
         let consistency = convert::consistency(request.read)?;
         let events = self.service.events();
         let page = events.search(self.caller, &query, before, limit, consistency);
-        Ok(page.await?.map(|page| SearchEventsResponse {
+        let page = page.await.map_err(|error| explain(error, &query))?;
+        Ok(page.map(|page| SearchEventsResponse {
             events: page.events.into_iter().map(to_message).collect(),
             next_page_token: pages::EVENTS.token(page.next),
+            log_start_time: page.log_start.map(convert::timestamp),
         }))
     }
 }
@@ -147,12 +151,22 @@ fn wait(requested: Option<prost_types::Duration>) -> Result<Duration, RequestErr
         .ok_or_else(|| RequestError::expected("wait", "a duration of up to 30s"))
 }
 
-fn feed_error(error: ServiceError) -> CallError {
+/// Words the errors that would otherwise speak of an account or a change.
+fn explain(error: ServiceError, query: &EventQuery) -> CallError {
+    if let ServiceError::Rejected {
+        rejection: Rejection::NotFound { object },
+        ..
+    } = &error
+        && query.app.as_ref() == Some(object)
+        && let ObjectSelector::Username(name) = object
+    {
+        return not_found(name.as_str()).into();
+    }
     if !matches!(error, ServiceError::NoChange { .. }) {
         return error.into();
     }
-    let message = "after: this cursor is beyond the end of the log, so it is from another cluster \
-        or from before a restore; begin again with `start` or `now`";
+    let message = "after: this cursor is beyond the end of the log, so it is from another cluster; \
+        begin again with `start` or `now`";
     CallError::from(RequestError::Field {
         field: "after",
         message: message.to_owned(),

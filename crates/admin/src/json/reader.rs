@@ -14,7 +14,7 @@ use super::{
     Invalid,
     shape::{Count, Field, Integer, Object, Shape},
 };
-use crate::convert::free_json;
+use crate::{convert::free_json, events::end_of_day};
 
 /// Maximum nesting of free-form JSON, such as attributes.
 const DEPTH_MAX: usize = 8;
@@ -160,6 +160,10 @@ impl Reader {
                 put_number(number, milliseconds(length.seconds, length.nanos)?, encoded);
                 return Ok(());
             }
+            Shape::Time if field.rule.end_of_day => {
+                let end = json.as_str().and_then(end_of_day);
+                end.map_or_else(|| time(&json), Ok)?.encode_to_vec()
+            }
             Shape::Time => time(&json)?.encode_to_vec(),
             Shape::Duration => duration(&json)?.encode_to_vec(),
             Shape::AnyValue => {
@@ -234,7 +238,7 @@ fn duration(json: &Value) -> Result<prost_types::Duration, Invalid> {
         .as_str()
         .and_then(|text| humantime::parse_duration(text).ok());
     let duration = parsed.and_then(|duration| duration.try_into().ok());
-    duration.ok_or_else(|| Invalid::expected("a duration such as 90m or 30d"))
+    duration.ok_or_else(|| Invalid::expected("a duration such as 20s, 90m or 30d"))
 }
 
 /// Converts a time or a duration. It must not become 0, which stands for the field's default.

@@ -9,14 +9,14 @@ use std::{
 };
 
 use clap::{Args, builder::PossibleValuesParser};
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use prost_types::Timestamp;
 use quorid_admin::{
-    events::{csv_header, csv_rows},
+    events::{csv_header, csv_rows, end_of_day},
     json::Json,
 };
 use quorid_api::{
-    Error,
+    Error, Reason,
     proto::{Event, EventFilter, ListEventsRequest, ListEventsResponse, SearchEventsRequest},
 };
 use quorid_directory::events::EventKind;
@@ -28,7 +28,7 @@ use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
     destination::CliOutputDestination,
-    errors::{CommandFailure, CommandResult},
+    errors::{Cause, CommandFailure, CommandResult},
     record::{if_empty, prefixed, time},
     terminal::escape,
 };
@@ -53,7 +53,6 @@ const WAIT: prost_types::Duration = prost_types::Duration {
 };
 /// Pause after a request of `--follow` that no server has answered.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-const DAY_SECONDS: i64 = 24 * 60 * 60;
 
 const COLUMNS: &[TextColumn<Event>] = &[
     ("time", |event| {
@@ -117,6 +116,19 @@ pub(crate) struct EventsArgs {
 }
 
 pub(crate) async fn run(args: EventsArgs, context: &Context) -> CommandResult {
+    let has_account = args.account.is_some();
+    show(args, context).await.map_err(|failure| {
+        if failure.cause == Cause::Reason(Reason::NotPermitted) && !has_account {
+            failure.hint("quorid events USERNAME, for the logins of one account")
+        } else if failure.cause == Cause::Reason(Reason::AccountNotFound) {
+            failure.hint("its ID, if it was deleted long ago; the events in JSON and CSV have it")
+        } else {
+            failure
+        }
+    })
+}
+
+async fn show(args: EventsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let user = match &args.account {
         Some(account) => context.user_at(account, read).await?.to_string(),
@@ -147,15 +159,29 @@ pub(crate) async fn run(args: EventsArgs, context: &Context) -> CommandResult {
     let is_table = args.csv.is_none() && !context.out.is_json();
     let default_limit = if is_table { TABLE_ROWS } else { usize::MAX };
     let limit = args.limit.unwrap_or(default_limit);
-    let events = context.client.list(SearchEventsRequest {
+    let mut request = SearchEventsRequest {
         // One more event tells a table whether it is complete.
         page_size: i32::try_from(limit.saturating_add(1)).unwrap_or(i32::MAX),
         page_token: String::new(),
         filter,
         read,
-    });
+    };
+    let first = context.client.call(request.clone()).await?;
+    if let Some(start) = first.log_start_time
+        && let Some(earliest) = args.since.or(args.until)
+        && (earliest.seconds, earliest.nanos) < (start.seconds, start.nanos)
+    {
+        let start = time(Some(Timestamp { nanos: 0, ..start }));
+        let warning = format!("the event log begins at {start}, and has no earlier events");
+        context.out.warn(&warning);
+    }
+    request.page_token = first.next_page_token;
+    let rest = (!request.page_token.is_empty()).then(|| context.client.list(request));
+    let events = stream::iter(first.events)
+        .map(Ok)
+        .chain(stream::iter(rest).flatten());
     match &args.csv {
-        Some(path) => export(events.take(limit), path).await,
+        Some(path) => export(events.take(limit), path, context).await,
         None if is_table => print_table(events, limit, context).await,
         None => context.out.table(events.take(limit), COLUMNS).await,
     }
@@ -182,17 +208,26 @@ async fn print_table(
     Ok(())
 }
 
-async fn export(events: impl Stream<Item = Result<Event, Error>>, path: &Path) -> CommandResult {
+async fn export(
+    events: impl Stream<Item = Result<Event, Error>>,
+    path: &Path,
+    context: &Context,
+) -> CommandResult {
     let mut events = pin!(events);
-    // A rejected search writes nothing, not even the header.
-    let mut next = events.try_next().await?;
     let mut destination = CliOutputDestination::overwrite(Some(path)).await?;
     destination.add(&csv_header())?;
-    while let Some(event) = next {
+    let mut count = 0_u64;
+    while let Some(event) = events.try_next().await? {
         destination.add(&csv_rows(slice::from_ref(&event)))?;
-        next = events.try_next().await?;
+        count += 1;
     }
-    destination.finish().map(drop)
+    if let Some(path) = destination.finish()? {
+        let noun = if count == 1 { "event" } else { "events" };
+        context
+            .out
+            .note(&format!("wrote {count} {noun} to {}", path.display()));
+    }
+    Ok(())
 }
 
 async fn follow(mut request: ListEventsRequest, context: &Context) -> CommandResult {
@@ -237,19 +272,31 @@ fn print_line(event: &Event, context: &Context) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&Json(event));
     }
+    context.out.line(escape(&text_line(event)))
+}
+
+/// An event as a line without a header, where only its position identifies a column.
+fn text_line(event: &Event) -> String {
     let mut cells = vec![event.id.clone()];
-    cells.extend(COLUMNS.iter().map(|(_, cell)| cell(event)));
-    cells.retain(|cell| !cell.is_empty());
-    context.out.line(escape(&cells.join("  ")))
+    cells.extend(
+        COLUMNS
+            .iter()
+            .map(|(_, cell)| if_empty(&cell(event), "-").to_owned()),
+    );
+    cells.join("  ")
 }
 
 /// The account, admin certificate or source that acted.
 fn user(event: &Event) -> String {
     let account = if_empty(&event.username, &event.user_id);
-    if account.is_empty() {
-        prefixed("admin ", &event.admin)
-    } else {
+    if !account.is_empty() {
         account.to_owned()
+    } else if event.admin.is_empty()
+        && EventKind::parse(&event.r#type).is_some_and(EventKind::is_login)
+    {
+        "(unknown)".to_owned()
+    } else {
+        prefixed("admin ", &event.admin)
     }
 }
 
@@ -277,13 +324,7 @@ fn parse_since(text: &str) -> Result<Timestamp, &'static str> {
 
 /// Like [`parse_since`], but a date alone stands for the end of that day.
 fn parse_until(text: &str) -> Result<Timestamp, &'static str> {
-    let Ok(midnight) = format!("{text}T00:00:00Z").parse::<Timestamp>() else {
-        return parse_since(text);
-    };
-    Ok(Timestamp {
-        seconds: midnight.seconds + DAY_SECONDS,
-        nanos: 0,
-    })
+    end_of_day(text).map_or_else(|| parse_since(text), Ok)
 }
 
 #[cfg(test)]
@@ -304,6 +345,30 @@ mod tests {
         }
         assert!(parse_since("7d").is_ok());
         assert!(parse_until("yesterday").is_err());
+    }
+
+    #[test]
+    fn a_followed_line_has_every_column() {
+        for (kind, expected) in [
+            (
+                "login",
+                "7-0  1970-01-01T00:00:00Z  login  (unknown)  web  failure  -  -",
+            ),
+            (
+                "denial",
+                "7-0  1970-01-01T00:00:00Z  denial  -  web  failure  -  -",
+            ),
+        ] {
+            let event = Event {
+                id: "7-0".to_owned(),
+                time: Some(Timestamp::default()),
+                r#type: kind.to_owned(),
+                interface: "web".to_owned(),
+                outcome: "failure".to_owned(),
+                ..Event::default()
+            };
+            assert_eq!(text_line(&event), expected);
+        }
     }
 
     #[test]

@@ -314,6 +314,18 @@ fn remove_former_memberships<V: StateView>(
     Ok(())
 }
 
+/// Id of a deleted object that remains only in the history, if the selector still names it.
+pub fn id_in_history<V: StateView>(
+    view: &V,
+    target: &ObjectSelector,
+) -> Result<Option<ObjectId>, V::Error> {
+    match find_in_history(view, target) {
+        Ok((object, _)) => Ok(Some(object.id)),
+        Err(ExecutionError::Rejected(_)) => Ok(None),
+        Err(ExecutionError::ReadFailed(error)) => Err(error),
+    }
+}
+
 /// Finds a deleted object that remains only in the history, and the revision of its deletion. It
 /// can be found by username while that name is reserved.
 fn find_in_history<V: StateView>(

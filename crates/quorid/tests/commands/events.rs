@@ -52,8 +52,10 @@ async fn a_search_shows_the_newest_events_and_exports_all() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("--limit"));
 
     let path = directory.write_file("events.csv", "");
-    directory.succeed(&["events", "--type", "change", "--csv", &path]);
+    let output = directory.run(&["events", "--type", "change", "--csv", &path]);
     let csv = fs::read_to_string(&path).expect("written");
+    let note = format!("wrote {} events", csv.lines().count() - 1);
+    assert!(String::from_utf8_lossy(&output.stderr).contains(&note));
     assert!(csv.starts_with("id,time,type,outcome,count,"), "{csv}");
     assert_eq!(
         csv.lines().count(),
@@ -62,6 +64,35 @@ async fn a_search_shows_the_newest_events_and_exports_all() {
 
     let (_, reason) = directory.refuse(&words("events --follow --after later"));
     assert_eq!(reason, "INVALID_VALUE");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_period_that_begins_before_the_log_gets_a_warning() {
+    let directory = with_users().await;
+    for (line, warns) in [
+        ("events --since 2001-01-01", true),
+        ("events --until 2001-01-01 --output json", true),
+        ("events --since 2001-01-01 --csv -", true),
+        ("events --since 2999-01-01", false),
+        ("events", false),
+    ] {
+        let output = directory.run(&words(line));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{line}: {errors}");
+        assert_eq!(errors.contains("log begins at"), warns, "{line}: {errors}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reserved_name_finds_an_account_that_cannot_be_restored() {
+    let directory = with_users().await;
+    directory.succeed(&words("cluster settings --set tombstones=0s"));
+    directory.succeed(&words("delete ben"));
+    assert_eq!(changes(&directory, "ben")[0]["action"], "delete");
+
+    let output = directory.run(&words("events --app payrol"));
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(errors.contains("no app `payrol`"), "{errors}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

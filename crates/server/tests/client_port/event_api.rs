@@ -97,6 +97,18 @@ async fn set(admin: &Channel, username: &str, attribute: &str, value: &str) {
     accounts(admin).update_account(request).await.expect("set");
 }
 
+/// Returns the `authorization` header of a new token with the read scope.
+async fn read_token(admin: &Channel, username: &str) -> String {
+    let request = CreateTokenRequest {
+        account: format!("accounts/login:{username}"),
+        scope: "read".to_owned(),
+        label: "siem".to_owned(),
+        ..CreateTokenRequest::default()
+    };
+    let token = TokensClient::new(admin.clone()).create_token(request).await;
+    format!("Bearer {}", token.expect("created").into_inner().text)
+}
+
 /// Sends a wrong password, and waits for its event.
 async fn fail_login(server: &TestServer, username: &str) {
     let request = CheckPasswordRequest {
@@ -135,14 +147,8 @@ async fn with_roles() -> (TestServer, Channel) {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_role_reads_only_what_it_may() {
     let (server, admin) = with_roles().await;
-    let request = CreateTokenRequest {
-        account: "accounts/login:gitea".to_owned(),
-        scope: "read".to_owned(),
-        label: "siem".to_owned(),
-        ..CreateTokenRequest::default()
-    };
-    let token = TokensClient::new(admin.clone()).create_token(request).await;
-    let token = format!("Bearer {}", token.expect("created").into_inner().text);
+    let token = read_token(&admin, "gitea").await;
+    let help_desk_token = read_token(&admin, "hedy").await;
     set(&admin, "mona", "disabled", "true").await;
 
     let from_address = |filter| EventFilter {
@@ -169,6 +175,7 @@ async fn each_role_reads_only_what_it_may() {
         ("stranger", None, ""),
         ("user", Some(basic("xena:secret")), "xena"),
         ("help desk", Some(basic("hedy:secret")), "xena otto"),
+        ("help desk token", Some(help_desk_token), "xena otto"),
         ("auditor", Some(basic("audrey:secret")), auditors),
         ("read-only token", Some(token), auditors),
         ("admin", Some(basic("opal:secret")), admins),
@@ -195,6 +202,38 @@ async fn each_role_reads_only_what_it_may() {
                 }
             }
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_denial_names_the_roles_that_suffice_and_leaves_an_event() {
+    let (server, admin) = with_roles().await;
+    let channel = server.connect_without_certificate().await;
+    let own_changes = EventFilter {
+        r#type: changes().r#type,
+        ..of_user("xena")
+    };
+    let from_address = EventFilter {
+        ip_address: "127.0.0.1".to_owned(),
+        ..EventFilter::default()
+    };
+    for (username, filter, role) in [
+        ("hedy", EventFilter::default(), "auditor"),
+        ("otto", of_user("xena"), "auditor"),
+        ("xena", own_changes, "auditor"),
+        ("audrey", from_address, "operator"),
+    ] {
+        let login = basic(&format!("{username}:secret"));
+        let result = search(&channel, Some(&login), filter).await;
+        assert_eq!(metadata(result)["role"], role, "{username}");
+        wait_until("the denial is in the log", async || {
+            let events = search(&admin, None, of_user(username)).await;
+            let events = events.expect("found");
+            events
+                .iter()
+                .any(|event| event.r#type == "denial" && event.username == username)
+        })
+        .await;
     }
 }
 
@@ -345,9 +384,10 @@ async fn an_error_names_the_invalid_field() {
     fn lasting(seconds: i64) -> prost_types::Duration {
         prost_types::Duration { seconds, nanos: 0 }
     }
-    let cases: [(&str, Edit); 11] = [
+    let cases: [(&str, Edit); 12] = [
         ("after", |request, _| request.after = "4711".into()),
         ("after", |request, _| request.after = "99999999999-0".into()),
+        ("after", |request, _| request.after = "999-0".into()),
         ("wait", |request, _| request.wait = Some(lasting(31))),
         ("wait", |request, _| request.wait = Some(lasting(-1))),
         ("user", |_, filter| filter.user = "ana".into()),
@@ -368,7 +408,8 @@ async fn an_error_names_the_invalid_field() {
         let mut filter = EventFilter::default();
         edit(&mut request, &mut filter);
         request.filter = Some(filter);
-        let result = feed(&admin, None, request).await;
+        let result = timeout(Duration::from_secs(4), feed(&admin, None, request)).await;
+        let result = result.expect("no wait for a revision");
         let code = result.as_ref().err().map(Status::code);
         assert_eq!(code, Some(Code::InvalidArgument), "{field}");
         assert_eq!(metadata(result)["field"], field);

@@ -11,9 +11,10 @@ use std::{cmp::Reverse, net::IpAddr, sync::Arc};
 
 pub use quorid_directory::events::{Interface, LoginFailure, LoginWay};
 use quorid_directory::{
-    Action, DirectoryObject, FeatureLevel, ObjectId, ObjectSelector, Principal, StateView as _,
-    Time,
+    Action, DirectoryObject, FeatureLevel, ObjectId, ObjectKind, ObjectSelector, Principal,
+    StateView as _, Time,
     events::{Event, EventFilter, EventId, EventKind, Outcome},
+    is_privileged,
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_state::{EventRange, ReadView};
@@ -311,6 +312,7 @@ impl Logins<'_> {
     }
 
     /// Returns the client's principal if it has a login and may revoke the tokens of `account`.
+    /// The help desk needs only the read scope for a user.
     async fn authorize_revoker(
         self,
         caller: &Caller,
@@ -327,9 +329,17 @@ impl Logins<'_> {
             return Ok(Some(principal));
         };
         let permissions = self.service.permissions();
-        let action = Action::RevokeTokens(account);
-        let permission = permissions.check_permission(caller, &view, &principal, action);
-        Ok(permission.is_ok().then_some(principal))
+        let may = |action| {
+            permissions
+                .check_permission(caller, &view, &principal, action)
+                .is_ok()
+        };
+        // Besides the help desk, only those who read all logins may explain access.
+        let is_allowed = may(Action::RevokeTokens(account))
+            || (account.kind == ObjectKind::User
+                && may(Action::ExplainAccess)
+                && !is_privileged(&view, &account.id)?);
+        Ok(is_allowed.then_some(principal))
     }
 }
 

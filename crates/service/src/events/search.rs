@@ -7,16 +7,13 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use quorid_directory::{
-    DirectorySetting, FeatureLevel, ObjectId, ObjectSelector, PlantedBug, Principal, Rejection,
-    Role, Time,
+    Action, DirectorySetting, FeatureLevel, ObjectId, ObjectSelector, PlantedBug, Principal,
+    Rejection, Role, Time,
     cli_client::find_client,
     events::{Event, EventFilter, EventId, EventKind, Outcome},
-    is_planted, last_record_of_deleted,
+    id_in_history, is_planted, last_record_of_deleted,
 };
-use quorid_runtime::{
-    access::AccessDenied,
-    turns::{SEARCHES, turn},
-};
+use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_state::{EventLogExtent, EventRange, ReadView};
 use quorid_storage::Fault;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -24,7 +21,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::Events;
 use crate::{
     AtRevision, Caller, ReadConsistency, ServiceError, authentication::bare_password::usable_roles,
-    model::objects::object_or_deleted,
+    engine::audit::Attempt, model::objects::object_or_deleted,
 };
 
 const WHAT: &str = "reading events";
@@ -75,6 +72,8 @@ pub struct EventSearchPage {
     pub events: Vec<VisibleEvent>,
     /// The value of `before` for the next page; `None` on the last page.
     pub next: Option<EventId>,
+    /// Time of the oldest stored event, whether or not it matches; `None` if the log is empty.
+    pub log_start: Option<Time>,
 }
 
 /// A page of the feed, the oldest event first.
@@ -112,8 +111,13 @@ impl Events<'_> {
         let permit = self.authorize(caller, query).await?;
         let range = EventRange::Before(before.unwrap_or(EventId::MAX));
         let (events, position, is_complete) = self.read(caller, &permit, range, limit).await?;
-        let next = (!is_complete).then_some(position);
-        AtRevision::read_from(&self.service.node.read()?, EventSearchPage { events, next })
+        let view = self.service.node.read()?;
+        let page = EventSearchPage {
+            events,
+            next: (!is_complete).then_some(position),
+            log_start: view.event_log()?.oldest,
+        };
+        AtRevision::read_from(&view, page)
     }
 
     /// Returns up to `limit` matching events after a position, or the oldest ones. If there are
@@ -134,9 +138,14 @@ impl Events<'_> {
         let permit = self.authorize(caller, query).await?;
         let after = after.unwrap_or_default();
         // With a cursor of another cluster, the reader would skip all events up to its revision.
-        service
-            .wait_for_revision(after.revision, consistency)
-            .await?;
+        // A linearizable read sees every revision that any server has exposed, so it need not wait.
+        let revision = after.revision;
+        if consistency == ReadConsistency::Linearizable
+            && revision > service.node.read()?.revision()?
+        {
+            return Err(ServiceError::NoChange { revision });
+        }
+        service.wait_for_revision(revision, consistency).await?;
         let mut page = self.read_after(caller, &permit, after, limit).await?;
         if page.events.is_empty() && !page.has_more && !wait.is_zero() {
             let after = self
@@ -183,28 +192,38 @@ impl Events<'_> {
     async fn authorize(self, caller: &Caller, query: &EventQuery) -> Result<Permit, ServiceError> {
         let service = self.service;
         let permissions = service.permissions();
-        let principal = match &query.account {
-            Some(_) if caller.admin.is_none() && caller.has_login() => {
-                service.authenticator().authenticate(caller).await?
-            }
-            Some(_) | None => service.authorize_auditor(caller, WHAT).await?,
+        let principal = if caller.admin.is_none() && caller.has_login() {
+            service.authenticator().authenticate(caller).await?
+        } else {
+            service.authorize_auditor(caller, WHAT).await?
         };
         let view = service.node.read()?;
-        let action = quorid_directory::Action::ReadHistory(None);
-        let reads_all = permissions
-            .check_permission(caller, &view, &principal, action)
-            .is_ok();
+        let read_all = Action::ReadHistory(None);
+        let permission = permissions.check_permission(caller, &view, &principal, read_all);
         let is_admin = is_admin(caller, &view, &principal)?;
         let current = view.level()?;
         drop(view);
 
+        let deny = |what, error| {
+            let attempt = || Attempt::action(read_all, what);
+            service
+                .audit()
+                .record_refusal(caller, Some(&principal), attempt, Err(error))
+        };
         let mut only = None;
-        if !reads_all {
+        let mut kinds = query.kinds.clone();
+        if let Err(error) = permission {
+            kinds = only_logins(&kinds);
             let Some(account) = &query.account else {
-                return Err(AccessDenied::AdminNeeded { what: WHAT }.into());
+                return deny(WHAT, naming_auditors(error));
             };
-            only = Some(service.logins().authorize(caller, account).await?.account);
+            if kinds.is_empty() {
+                return deny("reading events other than logins", naming_auditors(error));
+            }
+            let reader = service.logins().authorize(caller, account).await;
+            only = Some(reader.map_err(naming_auditors)?.account);
         }
+        let reads_all = only.is_none();
         let needed = FeatureLevel::EVENTS;
         if current < needed {
             let rejection = Rejection::FeatureLevel { needed, current };
@@ -215,18 +234,18 @@ impl Events<'_> {
         // Otherwise a client could find out an address by guessing it. That includes a search of
         // its own account, which also matches the events in which others acted on it.
         if query.address.is_some() && !is_admin {
-            let what = "searching events by IP address";
-            return Err(AccessDenied::AdminNeeded { what }.into());
+            let rejection = Rejection::NotPermitted {
+                attribute: None,
+                role: Role::Operator,
+            };
+            let error = ServiceError::rejected(rejection, service.node.applied());
+            return deny("searching events by IP address", error);
         }
         let filter = EventFilter {
             account,
             app: self.find(query.app.as_ref(), reads_all)?,
             address: query.address.map(|address| address.to_canonical()),
-            kinds: if reads_all {
-                query.kinds.clone()
-            } else {
-                only_logins(&query.kinds)?
-            },
+            kinds,
             outcome: query.outcome,
             since: query.since,
             until: query.until,
@@ -259,6 +278,9 @@ impl Events<'_> {
         };
         if finds_deleted && let Ok(deleted) = selector.find_deleted(&view)? {
             return Ok(Some(deleted.object.id));
+        }
+        if finds_deleted && let Some(id) = id_in_history(&view, selector)? {
+            return Ok(Some(id));
         }
         Err(ServiceError::rejected(missing, view.revision()?))
     }
@@ -381,14 +403,23 @@ impl Permit {
 
 /// Narrows the requested kinds for a client that may read only logins. If the other events were
 /// dropped after the search instead, the lengths and cursors of pages would reveal them.
-fn only_logins(requested: &[EventKind]) -> Result<Vec<EventKind>, AccessDenied> {
+fn only_logins(requested: &[EventKind]) -> Vec<EventKind> {
     let mut kinds = EventKind::LOGINS.to_vec();
     kinds.retain(|kind| requested.is_empty() || requested.contains(kind));
-    if kinds.is_empty() {
-        let what = "reading events other than logins";
-        return Err(AccessDenied::AdminNeeded { what });
+    kinds
+}
+
+/// Makes a denial name auditors too. The directory's rule names only user managers, and cannot
+/// change, because its rejection is also the replicated outcome of a revert.
+fn naming_auditors(mut error: ServiceError) -> ServiceError {
+    if let ServiceError::Rejected {
+        rejection: Rejection::NotPermitted { role, .. },
+        ..
+    } = &mut error
+    {
+        *role = Role::Auditor;
     }
-    Ok(kinds)
+    error
 }
 
 /// The gap for events that retention has removed before a reader got them.
