@@ -44,6 +44,8 @@ pub struct Caller {
     pub checks_second_factor: bool,
     /// Interface of the request. On the web, stricter rules for new passwords apply.
     pub interface: Interface,
+    /// The registered app whose login page sent the request, for the events of failed logins.
+    pub app: Option<ObjectId>,
 }
 
 impl Caller {
@@ -62,6 +64,7 @@ impl Caller {
             dry_run: false,
             checks_second_factor: false,
             interface: Interface::Api,
+            app: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Login page: the same for apps and for the web console.
 
-use quorid_directory::Role;
+use quorid_directory::{ObjectId, Role};
 use quorid_languages::Language;
 use quorid_oidc::{DEVICE_PAGE_PATH, PendingAuthorization};
 use quorid_service::{Caller, ServiceError, SessionUser};
@@ -105,7 +105,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         if may_skip_login && visitor(request).await?.is_some() {
             return Ok(BrowserReply::To(forms.next));
         }
-        return Ok(page_or_login(request, forms, &parameters, "").await);
+        return Ok(page_or_login(request, forms, &parameters, "", None).await);
     }
     if request.parameter("request").is_empty() {
         let text = language.text("login-no-app");
@@ -153,7 +153,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         is_fresh: needs_fresh_login || authorization.wants_recent_login() || again,
     };
     let hint = authorization.login_hint.as_deref().unwrap_or_default();
-    Ok(page_or_login(request, forms, &parameters, hint).await)
+    Ok(page_or_login(request, forms, &parameters, hint, Some(app.id)).await)
 }
 
 /// Shows the login page with `username` filled in, or handles its form.
@@ -162,6 +162,7 @@ async fn page_or_login(
     forms: LoginForms<'_>,
     form: &FormValues,
     username: &str,
+    app: Option<ObjectId>,
 ) -> BrowserReply {
     if !request.is_post {
         return BrowserReply::Page(forms.first_page(username));
@@ -169,7 +170,9 @@ async fn page_or_login(
     if !forms::is_same_origin(&request.headers, &request.uri) {
         return BrowserReply::Page(forms.first_page("").forbidden("login-other-site"));
     }
-    match forms.submit(&request.caller, &request.headers, form).await {
+    let mut caller = request.caller.clone();
+    caller.app = app;
+    match forms.submit(&caller, &request.headers, form).await {
         LoginFormOutcome::Page(page) => BrowserReply::Page(*page),
         LoginFormOutcome::LoggedIn(session) => BrowserReply::LoggedIn {
             session,

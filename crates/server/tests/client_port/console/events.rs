@@ -216,10 +216,11 @@ async fn an_app_shows_its_tokens_to_those_who_may_read_all_events() {
     let app = link(&created, "I have copied it").expect("a link to the app");
     let page = page_with(&server, &app, &admin, "token issued").await;
     let url = link(&page, "Search and export").expect("a link to the events");
-    assert_eq!(rows(&server.get_with(&url, &[&admin]).await), 1);
+    // The other event is the login with the client secret.
+    assert_eq!(rows(&server.get_with(&url, &[&admin]).await), 2);
 
     let account = app.replace("/apps/", "/accounts/");
-    for (name, role, expected) in [("audrey", "auditor", 1), ("hedy", "help_desk", 0)] {
+    for (name, role, expected) in [("audrey", "auditor", 2), ("hedy", "help_desk", 0)] {
         let cookie = log_in_new(&server, name, Some(role)).await;
         let page = server.get_with(&account, &[&cookie]).await;
         assert_eq!(status(&page), "200", "{page}");

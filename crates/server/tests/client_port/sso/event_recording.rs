@@ -313,3 +313,30 @@ async fn a_cancelled_request_is_an_admin_action_only_if_it_was_authorized() {
     assert_eq!(action.username, "olga");
     assert_eq!(action.event.detail, "outcome unknown");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failure_at_an_apps_login_page_and_a_client_secret_name_the_app() {
+    let testbed = SsoTestbed::start().await;
+    let mut browser = testbed.browser();
+    let (_, page) = browser.open(&testbed.gitea.authorization(&[])).await.page();
+    let wrong = [("name", "ana"), ("password", "wrong")];
+    browser.press(&page, "Log in", &wrong).await;
+    let mut browser = testbed.browser_of_ana().await;
+    testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
+    flush(&testbed).await;
+
+    let logins = events(&testbed, EventKind::Login).await;
+    let mut found: Vec<_> = logins
+        .iter()
+        .map(|login| (&*login.username, login.event.failure, &*login.app))
+        .collect();
+    found.sort_unstable();
+    let wrong = Some(LoginFailure::WrongPassword);
+    let expected = [
+        ("ana", None, ""),
+        ("ana", wrong, "gitea"),
+        ("gitea", None, "gitea"),
+        ("zoe", wrong, ""),
+    ];
+    assert_eq!(found, expected);
+}

@@ -102,6 +102,7 @@ impl<'a> SimulatedLoginClient<'a> {
                 dry_run: false,
                 checks_second_factor: false,
                 interface: crate::Interface::Api,
+                app: None,
             },
         }
     }

@@ -108,13 +108,19 @@ impl Entries {
         } else {
             None
         };
+        // An entry with an app says that the account opened it or got a token for it.
+        let app = if event.kind == EventKind::Login {
+            None
+        } else {
+            event.app
+        };
         Some(Attempt {
             account: event.account?,
             day: event.time.day(),
             address,
             method,
             interface: event.interface?,
-            app: event.app,
+            app,
             failure: event.failure,
         })
     }

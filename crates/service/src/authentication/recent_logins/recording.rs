@@ -250,8 +250,17 @@ impl Logins<'_> {
         failure: Option<LoginFailure>,
     ) -> Event {
         let admin = caller.admin.as_ref();
+        let app = if way == LoginWay::ClientSecret {
+            account
+        } else if failure.is_some() {
+            caller.app
+        } else {
+            // An app login follows.
+            None
+        };
         Event {
             account,
+            app,
             method: Some(way),
             failure,
             admin: admin.map(ToString::to_string).unwrap_or_default(),
