@@ -11,7 +11,9 @@ pub(crate) mod providers;
 pub(crate) mod session;
 
 use http::{HeaderMap, StatusCode};
-use quorid_directory::{AttributeEdit, ClearTextPassword, ObjectId, Rejection, WorkingMethods};
+use quorid_directory::{
+    AttributeEdit, ClearTextPassword, ObjectId, Rejection, WorkingMethods, events::LoginFailure,
+};
 use quorid_factors::{PasskeyError, is_totp_code};
 use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
@@ -338,10 +340,14 @@ impl<'a> LoginForms<'a> {
             .resolve_username(caller, name.trim())
             .await?;
         let password = ClearTextPassword::parse_login(password).ok();
+        let failure = match username {
+            Some(_) => LoginFailure::WrongPassword,
+            None => LoginFailure::UnknownUser,
+        };
         // An invalid username or password cannot belong to an account, so the visitor gets the same
         // error as for a wrong password.
         let (Some(username), Some(password)) = (username, password) else {
-            service.logins().record_malformed(caller);
+            service.logins().record_malformed(caller, failure);
             return Err(ServiceError::from(AccessDenied::WrongPassword).into());
         };
         let by_password = caller

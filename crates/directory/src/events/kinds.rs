@@ -101,6 +101,7 @@ labelled! {
     /// Reason why a login failed. The client itself is told less.
     LoginFailure {
         WrongPassword: "wrong_password", "wrong password";
+        UnknownUser: "unknown_user", "unknown user";
         PasswordExpired: "password_expired", "password expired or must be changed at the source";
         NoPassword: "no_password", "account has no password";
         Disabled: "disabled", "account disabled";

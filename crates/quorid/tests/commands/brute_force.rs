@@ -42,9 +42,10 @@ async fn an_account_is_locked_at_all_servers_until_an_admin_lifts_that() {
     }
 
     let failed =
-        |line: &LogEvent| line.is("login_failed") && line.text("login_name") == Some("nobody");
+        |line: &LogEvent| line.is("login_failed") && line.text("login_name") == Some("(unknown)");
     let failed = directory.cluster.wait_event(since, PATIENCE, failed).await;
     let failed = failed.expect("a line for each failure");
+    assert!(!format!("{failed:?}").contains("nobody"), "{failed:?}");
     assert_eq!(failed.text("address"), Some("127.0.0.1"));
     let locked =
         |line: &LogEvent| line.is("account_locked") && line.text("login_name") == Some("ana");

@@ -108,8 +108,8 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     // The password was typed into the field for the username.
     refusal(anyone.check_password(check("top-secret", "ana")).await);
     let expected = json!({
-        "action": "login", "outcome": "refused", "method": "password", "failure": "wrong_password",
-        "reason": "wrong password",
+        "action": "login", "outcome": "refused", "method": "password", "failure": "unknown_user",
+        "reason": "unknown user",
     });
     assert_eq!(next(&mut audit, "login").await, expected);
 

@@ -268,7 +268,7 @@ fn find_outcomes(
 }
 
 /// The name or the id in a selector.
-pub(crate) fn selector_text(selector: &ObjectSelector) -> String {
+fn selector_text(selector: &ObjectSelector) -> String {
     match selector {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => id.to_string(),
         ObjectSelector::Username(name) => name.to_string(),

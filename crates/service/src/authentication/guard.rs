@@ -45,7 +45,7 @@ use super::{
     keyed_lock::KeyedLock,
     lock::SourceCheck,
 };
-use crate::{Caller, ServiceError, accounts::account_invitations::selector_text};
+use crate::{Caller, ServiceError};
 
 /// Attempt of a client to log in to an account.
 pub(crate) struct LoginAttempt<'a> {
@@ -78,12 +78,9 @@ impl LoginAttempt<'_> {
         LoginTarget::new(self.selector, self.account)
     }
 
-    /// Username that the client claims, for the server's log.
-    fn username(&self) -> String {
-        match self.account {
-            Some(account) => account.username().to_owned(),
-            None => selector_text(self.selector),
-        }
+    /// Username for the server's log. An unknown name is withheld, because it may be a password.
+    fn username(&self) -> &str {
+        self.account.map_or("(unknown)", DirectoryObject::username)
     }
 }
 
@@ -196,7 +193,7 @@ impl PasswordGuessThrottle {
             unique_digest.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
         let username = attempt.username();
         let reached_limit = self
-            .count_failed_login(attempt.caller, &username, origin, digest, limits, leader)
+            .count_failed_login(attempt.caller, username, origin, digest, limits, leader)
             .await;
         Ok(PasswordCheckResult::Wrong { reached_limit })
     }

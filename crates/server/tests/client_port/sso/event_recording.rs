@@ -148,7 +148,7 @@ async fn a_failed_login_has_its_reason_and_no_typed_name() {
     for (username, failure) in [
         ("ana", LoginFailure::WrongPassword),
         ("ana", LoginFailure::Disabled),
-        ("", LoginFailure::WrongPassword),
+        ("", LoginFailure::UnknownUser),
     ] {
         let is_meant = |found: &VisibleEvent| {
             found.username == username && found.event.failure == Some(failure)

@@ -86,7 +86,8 @@ impl Logins<'_> {
             Some(account) if let Some(block) = account.login_block(now) => block.into(),
             Some(account) if account.password_version.is_none() => LoginFailure::NoPassword,
             Some(account) if account.is_locked(now) => LoginFailure::Locked,
-            Some(_) | None => LoginFailure::WrongPassword,
+            Some(_) => LoginFailure::WrongPassword,
+            None => LoginFailure::UnknownUser,
         };
         let id = account.map(|account| account.id);
         self.record_failure(caller, id, LoginWay::Password, failure);
@@ -94,9 +95,8 @@ impl Logins<'_> {
 
     /// Records a username or a password that no account can have. Nothing throttles such attempts,
     /// so they get no audit line.
-    pub fn record_malformed(self, caller: &Caller) {
-        let failure = Some(LoginFailure::WrongPassword);
-        let event = self.login_event(caller, None, LoginWay::Password, failure);
+    pub fn record_malformed(self, caller: &Caller, failure: LoginFailure) {
+        let event = self.login_event(caller, None, LoginWay::Password, Some(failure));
         let details = LoginDetails {
             omits_line: true,
             ..LoginDetails::default()

@@ -127,7 +127,8 @@ fn method_message(way: LoginWay) -> &'static str {
 /// Id of the message that says why a login failed.
 fn failure_message(failure: LoginFailure) -> &'static str {
     match failure {
-        LoginFailure::WrongPassword => "desk-failed-wrong-password",
+        // No account has a login with an unknown username.
+        LoginFailure::WrongPassword | LoginFailure::UnknownUser => "desk-failed-wrong-password",
         LoginFailure::PasswordExpired => "desk-failed-password-expired",
         LoginFailure::NoPassword => "desk-failed-no-password",
         LoginFailure::Disabled => "desk-failed-disabled",
