@@ -91,7 +91,7 @@ pub struct Event {
     pub interface: Option<Interface>,
     /// Reason why a login failed.
     pub failure: Option<LoginFailure>,
-    /// Action as the audit log names it, or the name of a check. Logins have none.
+    /// Action, usually as the audit log names it, or the name of a check. Logins have none.
     pub action: String,
     /// Name of the admin certificate or the source that made the request, if one did.
     pub admin: String,

@@ -2,9 +2,10 @@
 
 use super::{Event, EventKind, Interface, LoginWay};
 use crate::{
-    AccountToken, ChangeAuthor, Command, Decision, DirectoryWideChange, HistoryRecord,
-    ObjectChangeKind, ObjectId, Operation, PlantedBug, Principal, StateChangeEvent, Time, TokenId,
-    TokenPurpose, is_planted, providers,
+    AccountToken, AttributeLabel, ChangeAuthor, ChangeRecord, Command, DISABLED, Decision,
+    DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectId, Operation, PasswordEffect,
+    PlantedBug, Principal, Schema, StateChangeEvent, Time, TokenId, TokenPurpose, is_planted,
+    providers,
 };
 
 /// Action of the event for a purge.
@@ -145,13 +146,11 @@ fn change(record: &HistoryRecord, principal: &Principal) -> Event {
     let stamp = record.stamp();
     let mut event = Event {
         address: stamp.address().and_then(|address| address.ip()),
+        target: record.object().map(|changed| changed.id),
         action: action(record).to_owned(),
+        detail: detail(record),
         ..Event::new(EventKind::Change, stamp.time)
     };
-    if let Some(changed) = record.object() {
-        event.target = Some(changed.id);
-        event.detail = changed.kind.to_string();
-    }
     match &stamp.actor {
         ChangeAuthor::Unauthenticated => {}
         ChangeAuthor::Admin(name) => event.admin = name.to_string(),
@@ -161,6 +160,71 @@ fn change(record: &HistoryRecord, principal: &Principal) -> Event {
         event.session = Some(*id);
     }
     event
+}
+
+/// Says what changed, without values, as in `account: disabled, password`.
+fn detail(record: &HistoryRecord) -> String {
+    let change = match record {
+        HistoryRecord::Object(record) => return object_detail(record),
+        HistoryRecord::Directory(record) => &record.change,
+    };
+    let mut detail = String::new();
+    if let DirectoryWideChange::Settings(changed) = change {
+        detail.push_str("settings");
+        for diff in changed {
+            append(&mut detail, diff.setting.as_str());
+        }
+    }
+    detail
+}
+
+fn object_detail(record: &ChangeRecord) -> String {
+    let mut detail = record.kind.to_string();
+    if record.change_kind != ObjectChangeKind::Changed {
+        return detail;
+    }
+    if let Some(disabled) = record.attributes.get(&DISABLED) {
+        let is_disabled = disabled
+            .after
+            .iter()
+            .any(|value| value.as_text() == Some("true"));
+        append(
+            &mut detail,
+            if is_disabled { "disabled" } else { "enabled" },
+        );
+    }
+    for (name, has_changed) in [
+        ("password", record.password != PasswordEffect::Kept),
+        ("tokens", !record.tokens.is_empty()),
+        (
+            "members",
+            !record.members.is_empty() || !record.ends.is_empty(),
+        ),
+    ] {
+        if has_changed {
+            append(&mut detail, name);
+        }
+    }
+    for &number in record.attributes.keys() {
+        // Custom attributes come last. Their names are text that a client typed.
+        if number.is_custom() {
+            append(&mut detail, "custom attributes");
+            break;
+        }
+        if number != DISABLED {
+            let label = AttributeLabel::from(number);
+            append(&mut detail, Schema::standard_name(&label.name));
+        }
+    }
+    detail
+}
+
+/// Adds a name to the list in a detail, unless the detail would become too long.
+fn append(detail: &mut String, name: &str) {
+    let separator = if detail.contains(':') { ", " } else { ": " };
+    if detail.len() + separator.len() + name.len() <= Event::DETAIL_BYTES_MAX {
+        detail.extend([separator, name]);
+    }
 }
 
 fn action(record: &HistoryRecord) -> &'static str {

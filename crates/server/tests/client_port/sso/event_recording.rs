@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     permissions::group,
-    support::{TestServer, accounts, admin_caller, refusal, wait_until, with_login},
+    support::{TestServer, accounts, admin_caller, basic, refusal, wait_until, with_login},
 };
 
 const ANA: &str = "accounts/login:ana";
@@ -339,4 +339,44 @@ async fn a_failure_at_an_apps_login_page_and_a_client_secret_name_the_app() {
         ("zoe", wrong, ""),
     ];
     assert_eq!(found, expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_denied_search_is_named_after_what_was_read() {
+    let testbed = SsoTestbed::start().await;
+    let login = format!("Authorization: {}", basic("ana:sesame"));
+    let server = &testbed.servers[0];
+    server.get_with("/api/v1/events/search", &[&login]).await;
+
+    let denial = event(&testbed, EventKind::Denial, |found| found.username == "ana").await;
+    assert_eq!(
+        [&denial.event.action, &denial.event.detail],
+        ["read_events", ""]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_names_what_changed_but_no_value() {
+    let testbed = SsoTestbed::start().await;
+    for (attribute, value, expected) in [
+        ("real_name", "Ana Lima-Reis", "account: full_name"),
+        ("disabled", "true", "account: disabled"),
+        ("disabled", "false", "account: enabled"),
+    ] {
+        testbed.set("ana", attribute, value).await;
+        let change = event(&testbed, EventKind::Change, |found| found.target == "ana").await;
+        assert_eq!(change.event.detail, expected);
+    }
+    testbed
+        .create_group("auditors", Some("auditor"), "ana")
+        .await;
+    let changes = events(&testbed, EventKind::Change).await;
+    for expected in [
+        "settings: roles_need_second_factor",
+        "group",
+        "group: members",
+    ] {
+        let is_found = changes.iter().any(|change| change.event.detail == expected);
+        assert!(is_found, "{expected}: {changes:?}");
+    }
 }

@@ -105,10 +105,16 @@ impl Audit<'_> {
         Attempt { line, target, what }: Attempt,
         error: &ServiceError,
     ) {
+        // The audit log calls these `read_changes`, after the permission that they need.
+        let (action, detail) = match what {
+            "reading events" => ("read_events", ""),
+            "reading logins" => ("read_logins", ""),
+            _ => (line.action, what),
+        };
         let mut event = Event {
-            action: line.action.to_owned(),
+            action: action.to_owned(),
             target: target.and_then(|target| self.find_id(&target)),
-            detail: what.to_owned(),
+            detail: detail.to_owned(),
             ..self.new_event(EventKind::Denial, caller)
         };
         let mut claimed_name = None;

@@ -116,10 +116,12 @@ fn details_cell(shown: &VisibleEvent) -> HtmlTableCell {
     let event = &shown.event;
     let action = event.action.replace('_', " ");
     if event.kind == EventKind::Change {
-        // The detail of a change is the kind of its object, as in "create group".
-        let text = match event.detail.as_str() {
-            kind if kind.is_empty() || action.contains(' ') => action,
-            kind => format!("{action} {kind}"),
+        // A detail follows the action's verb, as in "change group: members".
+        let text = if event.detail.is_empty() {
+            action
+        } else {
+            let verb = action.split(' ').next().unwrap_or_default();
+            format!("{verb} {}", event.detail)
         };
         let url = Url::Changes.with_query(format_args!("until={}", shown.id.revision));
         return HtmlTableCell::link(text, url);
