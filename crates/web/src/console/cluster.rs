@@ -143,7 +143,7 @@ fn card(overview: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> C
     let status = match &server.status_report {
         Ok(report) => &report.status,
         Err(why) => {
-            let badge = Tone::Bad.badge("not responding");
+            let badge = Tone::Bad.badge("Not responding");
             return Card {
                 link,
                 badge,

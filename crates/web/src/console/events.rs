@@ -30,7 +30,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
         );
         return Ok(page.section(PageSection::default().lead(lead)).into());
     }
-    let mut filter = Filter::parse(visit);
+    let mut filter = Filter::parse(visit).await?;
     if filter.has_errors() {
         return Ok(rejected(page, &filter));
     }
@@ -87,6 +87,11 @@ pub(super) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
 fn rejected(page: Page, filter: &Filter<'_>) -> Reply {
     let text = "Nothing was searched: correct the filter below.";
     page.form(filter.form()).invalid_input(text).into()
+}
+
+/// Returns the URL of the page with all logins and tokens.
+pub(super) fn logins_url() -> String {
+    Url::Events.with_query(encode_query(&[(filter::TYPE, filter::LOGINS)]))
 }
 
 /// Returns the URL of the page with all events of an account.

@@ -7,7 +7,7 @@ use quorid_languages::Language;
 use quorid_service::ServiceError;
 
 use super::{
-    cluster,
+    cluster, events,
     self_service::{own_apps::APPS_MAX, profile},
     visit::Visit,
 };
@@ -41,11 +41,13 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         visit.web.all_servers(),
         attention::checks(visit)
     );
-    let is_server_lost = servers.as_ref().is_ok_and(|servers| {
-        let mut members = servers.members.iter();
-        members.any(|member| member.status_report.is_err())
-    });
-    let sections = attention::sections(visit, language, checks?, is_server_lost);
+    let lost_servers: Vec<_> = servers
+        .iter()
+        .flat_map(|servers| &servers.members)
+        .filter(|server| server.status_report.is_err())
+        .map(|server| server.member.server.name.clone())
+        .collect();
+    let sections = attention::sections(visit, language, checks?, &lost_servers);
     let (attention, setup) = Box::pin(sections).await?;
     page.sections.push(attention);
     page.sections.push(figures(visit, language).await?);
@@ -103,7 +105,7 @@ async fn logins(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
         .hourly(&visit.caller, WEEK_HOURS)
         .await?
         .value;
-    let mut section = PageSection::new("Logins");
+    let mut section = PageSection::new("Logins").quiet_action("Show events", events::logins_url());
     if !hourly.missing_servers.is_empty() {
         section = section.lead(format!(
             "Logins from {} are missing.",

@@ -56,12 +56,15 @@ async fn each_filter_narrows_the_events() {
     log_in_new(&server, "ben", None).await;
     assert_eq!(log_in_as(&server, "ben", "wrong").await, None);
     let failures = "/console/events?user=ben&outcome=failure";
-    page_with(&server, failures, &admin, "wrong password").await;
+    page_with(&server, failures, &admin, "Reason: wrong password").await;
+    let channel = server.connect_as_admin().await;
+    crate::changes::set(&channel, "ben", "mail", "ben@example.org").await;
 
     for (query, expected) in [
         ("user=ben&type=login", 2),
         ("user=ben&type=logins&outcome=success", 1),
-        ("user=ben&type=change", 1),
+        ("user=ben&type=change", 2),
+        ("user=ben%40example.org&type=login", 2),
         ("type=login&outcome=success", 2),
         ("user=ben&type=login&ip_address=127.0.0.1", 2),
         ("ip_address=192.0.2.7", 0),
@@ -99,6 +102,7 @@ async fn invalid_input_is_kept_and_explained_at_its_field() {
     let admin = log_in_new(&server, "opal", Some("operator")).await;
     for (field, value, others) in [
         ("user", "nobody", ""),
+        ("user", "nobody@example.org", ""),
         ("user", "nobody", "&csv=yes"),
         ("app", "nothing", "&user=opal"),
         ("ip_address", "192.0.2", ""),

@@ -41,7 +41,9 @@ async fn a_lost_server_heads_the_list_of_what_needs_attention() {
     let (first, _) = steps.split_once("</li>").expect("an entry");
     assert!(first.contains("No response from"), "{page}");
     assert!(first.contains("class=\"bad\""), "{page}");
-    assert!(first.contains("--replace"), "{page}");
+    assert!(first.contains("<strong><bdi>Server n"), "{page}");
+    assert!(first.contains("<code>quorid cluster invite"), "{page}");
+    assert!(page.contains("Not responding"), "{page}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

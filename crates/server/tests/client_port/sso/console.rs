@@ -68,6 +68,11 @@ async fn each_role_has_its_start_page() {
         let (_, home) = staff(&testbed, name, role).await;
         assert_eq!(title(&home), "Dashboard");
         assert_eq!(home.contains("Last 7 days"), has_charts, "{role}");
+        assert_eq!(
+            home.contains("/console/events?type=logins"),
+            has_charts,
+            "{role}"
+        );
         assert_eq!(home.contains("Finish setup"), has_checklist, "{role}");
     }
 }

@@ -27,7 +27,7 @@ const PARAMETERS: [&str; 7] = [USER, APP, TYPE, OUTCOME, ADDRESS, FROM, TO];
 /// Value of [`TYPE`] that stands for [`EventKind::LOGINS`].
 pub(super) const LOGINS: &str = "logins";
 
-const NO_USER: &str = "No user has this username.";
+const NO_USER: &str = "No user has this username or email address.";
 const NO_APP: &str = "No app has this name.";
 const NO_CHOICE: &str = "Choose an entry from the list.";
 const NO_DATE: &str = "Enter a date such as 2026-03-31.";
@@ -42,7 +42,15 @@ pub(super) struct Filter<'a> {
 }
 
 impl<'a> Filter<'a> {
-    pub(super) fn parse(visit: &'a Visit) -> Self {
+    pub(super) async fn parse(visit: &'a Visit) -> Result<Self, ServiceError> {
+        let typed = visit.query.get(USER).trim();
+        let user = if typed.contains('@') {
+            let authenticator = visit.service().authenticator();
+            let username = authenticator.resolve_username(&visit.caller, typed).await?;
+            username.map(ObjectSelector::Username)
+        } else {
+            selector(typed)
+        };
         let mut filter = Self {
             visit,
             query: EventQuery::default(),
@@ -58,7 +66,7 @@ impl<'a> Filter<'a> {
         // The last day is included, so the period ends when the next one begins.
         let day_after = to.and_then(|to| to.tomorrow().ok());
         filter.query = EventQuery {
-            account: filter.read(USER, NO_USER, selector),
+            account: filter.read(USER, NO_USER, |_| user.clone()),
             app: filter.read(APP, NO_APP, selector),
             address: filter.read(ADDRESS, no_address, |text| text.parse().ok()),
             kinds: filter.read(TYPE, NO_CHOICE, kinds).unwrap_or_default(),
@@ -66,7 +74,7 @@ impl<'a> Filter<'a> {
             since: from.map(|day| visit.zone.start_of(day)),
             until: day_after.map(|day| visit.zone.start_of(day)),
         };
-        filter
+        Ok(filter)
     }
 
     /// Parses a parameter unless it is empty. Records `error` for it if it is invalid.

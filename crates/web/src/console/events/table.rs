@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     ObjectId, Role,
-    events::{Event, EventKind, Interface, Outcome},
+    events::{Event, EventKind, Interface, LoginFailure, LoginWay, Outcome},
     is_oauth_client,
 };
 use quorid_service::{Reader, ServiceError, VisibleEvent};
@@ -126,20 +126,24 @@ fn details_cell(shown: &VisibleEvent) -> HtmlTableCell {
         let url = Url::Changes.with_query(format_args!("until={}", shown.id.revision));
         return HtmlTableCell::link(text, url);
     }
-    let mut method = Vec::new();
-    method.extend(event.method.map(|way| way.label().to_owned()));
-    if let Some(interface) = event.interface
-        && interface != Interface::Web
-    {
-        method.push(format!("via {}", interface.label()));
-    }
-    let reason = event.failure.map_or("", |failure| failure.label());
-    let mut lines = vec![
-        reason.to_owned(),
-        action,
-        event.detail.clone(),
-        method.join(" "),
+    let is_check = matches!(
+        event.kind,
+        EventKind::CheckFailed | EventKind::CheckRecovered
+    );
+    let interface = event
+        .interface
+        .filter(|interface| *interface != Interface::Web);
+    let facts = [
+        ("Reason", event.failure.map_or("", LoginFailure::label)),
+        (if is_check { "Check" } else { "Action" }, action.as_str()),
+        ("Detail", event.detail.as_str()),
+        ("Method", event.method.map_or("", LoginWay::label)),
+        ("Interface", interface.map_or("", Interface::label)),
     ];
-    lines.retain(|line| !line.is_empty());
+    let lines: Vec<_> = facts
+        .into_iter()
+        .filter(|(_, text)| !text.is_empty())
+        .map(|(label, text)| format!("{label}: {text}"))
+        .collect();
     HtmlTableCell::lines(lines)
 }

@@ -34,7 +34,7 @@ pub(super) async fn sections(
     visit: &Visit,
     language: Language,
     mut checks: Vec<Check>,
-    is_server_lost: bool,
+    lost_servers: &[String],
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
     // `stuck_provisioning` lists each target, with a link.
     checks.retain(|check| check.topic != Topic::Provisioning);
@@ -47,6 +47,7 @@ pub(super) async fn sections(
         }
     }
     // A lost server is only a warning for `quorid doctor`, but the next loss may stop all logins.
+    let is_server_lost = !lost_servers.is_empty();
     for check in &mut checks {
         if is_server_lost && check.topic == Topic::Quorum && check.status == Status::Warning {
             check.status = Status::Failed;
@@ -59,7 +60,7 @@ pub(super) async fn sections(
     });
     let with_status = |status, tone| {
         let checks = checks.iter().filter(move |check| check.status == status);
-        checks.map(move |check| step(visit, check, tone))
+        checks.map(move |check| step(visit, check, tone, lost_servers))
     };
     let mut section = PageSection::new(language.text("desk-attention"));
     section.steps.extend(with_status(Status::Failed, Tone::Bad));
@@ -157,12 +158,27 @@ fn stuck_provisioning(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
 
 /// Creates the list entry for a check. Its fix is given as text only if the console has no page for
 /// it.
-fn step(visit: &Visit, check: &Check, tone: Tone) -> Step {
+fn step(visit: &Visit, check: &Check, tone: Tone, lost_servers: &[String]) -> Step {
+    let title = match (check.topic, lost_servers) {
+        (Topic::Quorum, [name]) => format!("Server {name}"),
+        (Topic::Quorum, [_, _, ..]) => format!("Servers {}", lost_servers.join(", ")),
+        _ => check.topic.title().to_owned(),
+    };
     let action = action(visit, check);
+    let mut text = problem::sentence(&check.summary);
+    let mut fix = action.is_none().then(|| check.fix.clone());
+    // Advice that leads up to a command is not code.
+    if action.is_none()
+        && let Some((advice, arguments)) = check.fix.split_once(": quorid ")
+    {
+        let advice = problem::sentence(advice);
+        text.extend([" ", advice.trim_end_matches('.'), ":"]);
+        fix = Some(format!("quorid {arguments}"));
+    }
     Step {
-        title: check.topic.title().to_owned(),
-        text: problem::sentence(&check.summary),
-        fix: action.is_none().then(|| check.fix.clone()),
+        title,
+        text,
+        fix,
         action: action.unwrap_or_else(|| PageLink::new("Show servers", Url::Cluster)),
         tone,
     }
