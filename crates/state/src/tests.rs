@@ -743,7 +743,8 @@ fn a_create_inserts_in_the_middle_only_of_the_index_of_names() {
             ("unique", false),
             ("verifiers", true),
             ("changes", true),
-            ("outcomes", true)
+            ("outcomes", true),
+            ("new_events", true)
         ]
     );
 }

@@ -406,7 +406,7 @@ async fn an_auditor_reads_reports_apps_and_exports_without_a_secret() {
         ("report?app=payroll&since=2001-01-01T00:00", "gained"),
         ("report?since=2001-01-01T00:00&show=renewals", "gained"),
         ("report?show=privileged", "admin certificate"),
-        ("logins", "Logged in"),
+        ("events", "Export"),
         ("apps/all", "staff"),
         (&format!("accounts/{payroll}"), "hooks.example.org"),
         ("changes", "hooks.example.org"),

@@ -403,6 +403,11 @@ async fn a_command_that_is_killed_leaves_nothing_half_done() {
         };
         begin();
         let mut whole = timed(&directory, command);
+        let uninterrupted = directory.checked("s1")["state"]["digest"].take();
+        // The old server also has the events of the backups, which the file does not.
+        if from.is_some() {
+            assert_eq!(uninterrupted, before["state"]["digest"]);
+        }
         let mut killed = 0;
         for part in 0..10 {
             begin();
@@ -428,7 +433,7 @@ async fn a_command_that_is_killed_leaves_nothing_half_done() {
             }
             let found = directory.checked("s1");
             assert_eq!(found["whole"], true);
-            assert_eq!(found["state"]["digest"], before["state"]["digest"]);
+            assert_eq!(found["state"]["digest"], uninterrupted);
             assert_ne!(found["identity"], before["identity"]);
         }
         assert!(killed >= 5, "{killed} were killed");

@@ -60,7 +60,7 @@ async fn the_other_admins_learn_of_new_admins_in_one_email() {
     );
     let smtp = set_up_email(&site).await;
 
-    run(&site, &["group add admins group:team"]);
+    run(&site, &["group add admins --group team"]);
 
     let emails = wait_for_text(&smtp, "user ana, added by ").await;
     let to_olga = emails.iter().filter(|email| email.to == "olga@example.org");

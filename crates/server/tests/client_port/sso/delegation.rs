@@ -211,7 +211,8 @@ async fn reviews_and_past_reports_show_the_last_use_of_an_app() {
     let mut times = vec![(now(), None)];
     testbed.pass_s(60);
     for _ in 0..2 {
-        testbed.browser().log_in(&app, "ana").await.code();
+        let code = testbed.browser().log_in(&app, "ana").await.code();
+        assert_eq!(testbed.gitea.redeem(testbed.http(), &code).await.0, 200);
         let day = now().day();
         testbed.pass_s(2 * DAY_S);
         times.push((now(), Some(day)));

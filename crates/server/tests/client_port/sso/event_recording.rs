@@ -122,10 +122,12 @@ async fn an_app_login_has_the_address_of_the_browser_and_a_retry_adds_none() {
 #[tokio::test(flavor = "multi_thread")]
 async fn logins_are_buffered_while_no_command_derives_them() {
     let server = TestServer::start_at_level(FeatureLevel(FeatureLevel::EVENTS.0 - 1)).await;
-    let testbed = SsoTestbed::with(vec![server]).await;
+    let mut testbed = SsoTestbed::with(vec![server]).await;
     let mut browser = testbed.browser_of_ana().await;
     testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
 
+    let server = testbed.servers.remove(0).upgraded().await;
+    testbed.servers.push(server);
     let cluster = testbed.servers[0].server.service().cluster();
     let raised = cluster.raise_level(&admin_caller(), None).await;
     raised.expect("raised");

@@ -249,7 +249,12 @@ impl Sso<'_> {
         (session, user): (TokenId, ObjectId),
         error: &ServiceError,
     ) -> Result<Option<GrantRefusal>, Fault> {
-        let ServiceError::Rejected { rejection, .. } = error else {
+        let rejection = if let ServiceError::Rejected { rejection, .. } = error {
+            Some(rejection)
+        } else if let ServiceError::Denied(_) = error {
+            // The session has ended, perhaps because the user was disabled.
+            None
+        } else {
             return Ok(None);
         };
         let view = self.service.node.read()?;
@@ -260,11 +265,13 @@ impl Sso<'_> {
         let refusal =
             match self.decide_login(&view, app, Flow::AuthorizationCode, None, &profile)? {
                 Err(LoginRefusal::App(refusal) | LoginRefusal::Api(refusal)) => refusal,
-                Ok(_) if matches!(rejection, Rejection::SecondFactorNeeded { .. }) => {
+                Ok(_) if matches!(rejection, Some(Rejection::SecondFactorNeeded { .. })) => {
                     Refusal::SecondFactor
                 }
                 // The app admits the user, so the API of the login does not.
-                Ok(_) if matches!(rejection, Rejection::AppNotOpen { .. }) => Refusal::NoScope,
+                Ok(_) if matches!(rejection, Some(Rejection::AppNotOpen { .. })) => {
+                    Refusal::NoScope
+                }
                 Ok(_) => return Ok(None),
             };
         Ok(Some(GrantRefusal::NoAccess {

@@ -140,7 +140,6 @@ async fn a_password_and_its_second_factor_are_one_login() {
         "web password_and_code 1",
         "web password_and_code factor_reused 1",
         "web password_and_code wrong_code 1",
-        "web session Gitea 1",
     ];
     assert_eq!(lines(&testbed, "ana").await, expected);
     assert_eq!(totals(&testbed).await, (3, 3));
