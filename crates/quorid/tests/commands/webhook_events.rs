@@ -94,7 +94,7 @@ async fn only_a_subscribed_webhook_gets_new_logins_in_order_with_changes() {
     for field in ["reason", "target_id", "target"] {
         assert_eq!(
             login["data"].get(field),
-            Some(&serde_json::Value::Null),
+            Some(&Value::Null),
             "{field}"
         );
     }
