@@ -71,7 +71,7 @@ pub struct InvalidEventId;
 pub struct Event {
     /// Time of the first occurrence. Times need not increase along the log.
     pub time: Time,
-    /// What happened.
+    /// The kind of event.
     pub kind: EventKind,
     /// Number of occurrences. For a gap, the number of omitted events, or 0 if that is unknown.
     pub count: u64,

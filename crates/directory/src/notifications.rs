@@ -23,7 +23,7 @@ const DIGEST_TIME_MS: u64 = 7 * HOUR_MS;
 /// Maximum number of notices that wait for their emails. The oldest are dropped first.
 const UNSENT_MAX: usize = 500;
 
-/// What admins have been told. It is stored as one row.
+/// The news that admins have been told. It is stored as one row.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct State {
     /// Revision of the last change; 0 before the first.
@@ -71,7 +71,7 @@ pub struct Problem {
     pub subject: String,
     /// The finding. It quotes no error of another system, because that could name a user.
     pub summary: String,
-    /// What an admin should do.
+    /// The remedy, for an admin.
     pub fix: String,
 }
 

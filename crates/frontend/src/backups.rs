@@ -22,7 +22,7 @@ const ARCHIVE_LAG_MAX_MS: u64 = 5 * 60_000;
 /// What [`Frontend::backup_gap`] returns in a restore drill: a test restore that is cut off from
 /// external systems.
 pub const DRILL: &str = "this is a restore drill, which makes no scheduled backups";
-/// What [`Frontend::backup_gap`] returns if all scheduled backups are overdue.
+/// The result of [`Frontend::backup_gap`] if all scheduled backups are overdue.
 pub(crate) const NO_RECENT_BACKUP: &str = "there is no recent backup";
 
 /// A place for scheduled backups. A server has at most one of each kind.

@@ -284,7 +284,7 @@ pub trait StateView: DirectoryHistoryReader {
     /// The cluster's certificates.
     fn certificates(&self) -> Result<crate::Certificates, Self::Error>;
 
-    /// What admins have been notified of.
+    /// The state of the notifications to admins.
     fn notifications(&self) -> Result<crate::notifications::State, Self::Error>;
 
     /// The back-channel logout that is stored for this session and this app.

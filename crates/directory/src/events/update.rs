@@ -30,7 +30,7 @@ impl Step {
     pub const EVENTS_MAX: usize = 2_048;
 }
 
-/// What a command changes in the event log, from the feature level `EVENTS` on.
+/// The changes that a command makes in the event log, from the feature level `EVENTS` on.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct LogUpdate {
     /// The events to append. Their indexes are their positions in this list.

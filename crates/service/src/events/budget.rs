@@ -25,7 +25,7 @@ const ACCOUNT_ALLOWANCE: u32 = 150;
 const PERIOD: f64 = 500.0;
 /// Part of the log that failures may take.
 const SHARE: f64 = 0.25;
-/// Assumed size of a stored event in bytes.
+/// Size of a stored event in bytes, as an estimate.
 const EVENT_BYTES: f64 = 64.0;
 
 /// A token bucket with reserves.
