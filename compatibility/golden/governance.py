@@ -92,12 +92,18 @@ class Site(Items):
         self.note("accounts", self.cluster.accounts)
         self.note("schema", lambda: {row["name"]: row["number"] for row in self.json("schema list")})
         self.note("changes", audit_log, self.json("changes"), "revision", "time", "done", "id", "display_name", "actor")
-        self.note("recent logins", lambda: self.json("logins dora")[0]["logins"])
+        self.note("recent logins", self.recent_logins)
         apps = [f"app show {name}" for name in ("billing", "portal", "phone", "closed", "crm")]
         for line in ("get groups", "history closed", "history hal", "history dora", "provider list", "sso show", *apps):
             item_without(self.cluster, line, line.split(), "revision", "settings", "notes", "presets", "explanation")
         self.note("discovery", lambda: DpopClient(self.cluster).get("/.well-known/openid-configuration").json())
         self.note_settled("read leases", lambda: sum(map(self.has_lease, self.cluster.names)))
+
+    def recent_logins(self) -> list[Json]:
+        """Until the feature level rises, each server lists only the logins that it has kept."""
+        line = "logins dora --consistency stale --any-server --servers 127.0.0.1:"
+        pages = [self.json(f"{line}{self.cluster.port(name)}")[0]["logins"] for name in self.cluster.names]
+        return [login for page in pages for login in page]
 
     def features(self) -> None:
         for section in (self.reports, self.tokens, self.logins, self.delegation, self.lifecycle, self.secrets):

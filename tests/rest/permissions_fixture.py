@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import itertools
 import json
 import socketserver
 import ssl
@@ -144,9 +145,10 @@ class _Smtp(socketserver.StreamRequestHandler):
                     recipient = line.decode().strip()
                 elif line.startswith(b"DATA"):
                     self.wfile.write(b"354 go on\r\n")
-                    while self.rfile.readline() not in (b".\r\n", b""):
-                        pass
-                    self.server.received.append(recipient)
+                    text = b"".join(itertools.takewhile(lambda part: part != b".\r\n", self.rfile))
+                    # Notifications about the new admins arrive at any time.
+                    if b"because you are an admin" not in text.replace(b"=\r\n", b""):
+                        self.server.received.append(recipient)
                 self.wfile.write(b"221 bye\r\n" if line.startswith(b"QUIT") else b"250 ok\r\n")
 
 
@@ -171,8 +173,8 @@ class Fixture:
         self.ids = self._create_objects_with_ids()
 
     def contacts(self) -> int:
-        """Counts the connections to the SMTP and LDAP mocks. Unlike the web mock, they get none in the background."""
-        return self.smtp.connections + self.mute.connections
+        """Counts emails and connections to the LDAP mock. Unlike the web mock, these get none in the background."""
+        return len(self.smtp.received) + self.mute.connections
 
     def _create_site(self) -> None:
         must = self.admin.must
