@@ -90,6 +90,10 @@ def set_up(site: Site) -> None:
     site.sync()
 
 
+def wait_for_failure(site: Site, name: str, reason: str) -> None:
+    wait_for(lambda: reason in site.quorid("logins", name).stdout, "the login history has the reason")
+
+
 def expired_passwords(site: Site) -> None:
     demand_change(site, "newhire")
     expire(site, "stale")
@@ -100,10 +104,7 @@ def expired_passwords(site: Site) -> None:
         answer = bind(site, f"uid={name},dc=example,dc=org", FIRST)
         expect("an LDAP client is told too", ("(49)" in answer, EXPIRED in answer), (True, True))
         expect("a wrong password reveals nothing", WRONG in site.log_in(name, SECOND).page.text, True)
-        wait_for(
-            lambda name=name: "password expired or must be changed" in site.quorid("logins", name).stdout,
-            "the login history has the reason",
-        )
+        wait_for_failure(site, name, "password expired or must be changed")
     expect("the log has the reason", EXPIRED in site.cluster.restarted[0].log.read_text(), True)
     wait_for(lambda: "password expired or must be changed" in audit_log(site).read_text(), "the audit log has it")
 

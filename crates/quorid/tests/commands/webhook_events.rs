@@ -92,11 +92,7 @@ async fn only_a_subscribed_webhook_gets_new_logins_in_order_with_changes() {
     assert_eq!(login["data"]["outcome"], "success");
     assert_eq!(login["data"]["ip_address"], "127.0.0.1");
     for field in ["reason", "target_id", "target"] {
-        assert_eq!(
-            login["data"].get(field),
-            Some(&Value::Null),
-            "{field}"
-        );
+        assert_eq!(login["data"].get(field), Some(&Value::Null), "{field}");
     }
     assert_eq!(
         summary(&messages_until(&directory, &mut plain, "second").await),
