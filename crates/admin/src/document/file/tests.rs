@@ -265,7 +265,7 @@ fn unknown_keys_missing_names_and_repeated_apps_are_refused() {
         ("[backups]\nca_file = \"a\"\n", "unknown field `ca_file`"),
         (
             "[[source]]\nname = \"a\"\nevery = \"15\"\n",
-            "every: expected a duration such as 90m",
+            "every: expected a duration such as 20s, 90m",
         ),
         ("[settings]\nhistory = 1.5\n", "a whole number"),
         ("managed_by = \"\"\n", "needs a name"),
