@@ -10,7 +10,7 @@ from urllib.parse import parse_qs, urlencode, urlsplit
 
 from upstreams import Upstream
 
-from testkit import Browser, Cluster
+from testkit import Browser, Cluster, wait_for
 from testkit.browser import Navigation
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/operations/identity-providers.md"
@@ -82,7 +82,8 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
     assert upstream.login_name("stranger") not in cluster.run("get", "users")
     outsider = Visit(upstream, "outsider")
     assert not outsider.enters()
-    assert "not_in_group" in cluster.run("logins", upstream.login_name("outsider"), "--output", "json")
+    outsider = upstream.login_name("outsider")
+    wait_for(lambda: "not_in_group" in cluster.run("logins", outsider, "--output", "json"), "the denied app login")
 
     thief = Visit(upstream, "member")
     thief.browser = upstream.browser()
