@@ -82,8 +82,8 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
     assert upstream.login_name("stranger") not in cluster.run("get", "users")
     outsider = Visit(upstream, "outsider")
     assert not outsider.enters()
-    outsider = upstream.login_name("outsider")
-    wait_for(lambda: "not_in_group" in cluster.run("logins", outsider, "--output", "json"), "the denied app login")
+    username = upstream.login_name("outsider")
+    wait_for(lambda: "not_in_group" in cluster.run("logins", username, "--output", "json"), "the denied app login")
 
     thief = Visit(upstream, "member")
     thief.browser = upstream.browser()
