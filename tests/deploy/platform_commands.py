@@ -141,6 +141,7 @@ def configure(site: Site) -> None:
     site.admin(*command[:-1], "--url=https://other.example.org")
     changes = site.admin("changes", f"--since={revision}")
     expect("a second run changes nothing, not even with another URL", changes, None)
+    site.admin("create", "ben", "Ben")
     assert uploaded == {name: site.minio.request("GET", f"/backups/{name}") for name in site.objects()}
 
     checks = {
