@@ -44,7 +44,7 @@ const WAIT: Duration = Duration::from_millis(200);
 /// The small sizes end pages in the middle of a batch of events.
 const PAGE_SIZES: [i32; 5] = [1, 2, 7, 100, 1_000];
 
-/// What the clients have done, and what the reader has received.
+/// The logins of the clients, and the events that the reader has received.
 #[derive(Default)]
 pub(crate) struct Evidence {
     logins: Vec<Login>,

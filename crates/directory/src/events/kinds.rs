@@ -45,7 +45,7 @@ macro_rules! labelled {
 }
 
 labelled! {
-    /// What an event reports.
+    /// The kind of an event.
     EventKind {
         Login: "login", "login";
         AppLogin: "app_login", "app login";

@@ -1,4 +1,4 @@
-//! Searching and following the log, with the rules about who sees what.
+//! The search and the feed of the log, with the rules about who sees what.
 //!
 //! Auditors, user managers and admins read all events. Others read the logins of their own
 //! account, and the help desk those of users without a role. Only admins see the IP addresses of

@@ -1,4 +1,4 @@
-//! What browsers see at a server that cannot reach a majority of the cluster.
+//! The pages for browsers at a server that cannot reach a majority of the cluster.
 
 use axum::response::Response;
 use http::{HeaderMap, HeaderValue, StatusCode, header};

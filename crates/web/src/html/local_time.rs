@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn a_day_begins_at_midnight_in_the_zone() {
         let tokyo = VisitorTimeZone::first_known(["Asia/Tokyo"]);
-        let start = |day: &str| tokyo.start_of(day.parse().unwrap());
+        let start = |day: &str| tokyo.start_of(day.parse().expect("a date"));
         assert_eq!(tokyo.format(start("2027-01-01")), "2027-01-01 00:00:00 JST");
         assert_eq!(start("1900-01-01"), Time(0));
         assert!(start("9999-12-31") > start("9999-01-01"));
